@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"tandem/internal/shell"
 )
 
 const (
@@ -29,7 +31,7 @@ const (
 // Space has a cluster's sizes in bytes. Those on disk are for both replicas, after compaction.
 type Space struct {
 	JSON, Users uint64            // the users as JSON, and on disk
-	Parts       map[string]uint64 // what an operator has added: EventsPart, and the names of ParseIndexList
+	Parts       map[string]uint64 // what an operator has added: EventsPart, and the names in --indexes
 	EmailLookup bool              // the constraint on emails is verified, so queries do not need their index
 
 	Nodes, Shards int
@@ -39,18 +41,27 @@ type Space struct {
 // needsForce is for a new index. It counts only users and indexes, so that no command fails that a release accepted.
 func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
 	// Keep each part that still fits, beginning with those that cannot simply be built again.
-	rest := []string{EventsPart, IndexNames[GroupIndex], IndexNames[EmailIndex]}
+	rank := func(name string) int {
+		if isFieldIndex(name) {
+			return len(IndexNames) + 1 // no query fails without it
+		}
+		return slices.Index([]string{EventsPart, IndexNames[GroupIndex], IndexNames[EmailIndex]}, name)
+	}
 	names := slices.SortedFunc(maps.Keys(s.Parts), func(a, b string) int {
-		return cmp.Or(slices.Index(rest, a)-slices.Index(rest, b), cmp.Compare(b, a)) // email before attributes
+		return cmp.Or(rank(a)-rank(b), cmp.Compare(b, a)) // email before attributes
 	})
 
 	constant := SpaceLimit(s.Nodes, s.Shards, 0, 0, 0)
 	fixed := constant / 2 // the fixed files take about half of their allowance
 	limit := uint64(float64(SpaceLimit(s.Nodes, s.Shards, s.JSON, 0, 0)-fixed) / uncompacted)
 	total, kept := s.Users, s.Users
+	indexed := s.Users
 	var excess []string
 	for _, name := range names {
 		total += s.Parts[name]
+		if isIndex(name) {
+			indexed += s.Parts[name]
+		}
 		if kept+s.Parts[name] <= limit {
 			kept += s.Parts[name]
 		} else {
@@ -68,10 +79,13 @@ func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
 	warning = fmt.Sprintf("with its WAL and uncompacted files, the cluster may need %.2f times the size of its "+
 		"users' JSON, which is more than twice plus the nodes' %d MiB. %s",
 		(uncompacted*float64(total)+float64(fixed))/float64(s.JSON), constant>>20, advice)
-	indexed := s.Users + s.Parts[IndexNames[EmailIndex]] + s.Parts[IndexNames[GroupIndex]]
 
 	return total, indexed > max(MaxSpaceRatio*s.JSON, forceAbove), warning
 }
+
+func isIndex(part string) bool { return part != EventsPart && !strings.HasSuffix(part, UniqueSuffix) }
+
+func isFieldIndex(part string) bool { return isIndex(part) && !slices.Contains(IndexNames[:], part) }
 
 // spaceAdvice says how to give up some parts, last one first, and at what price. room is what is left for events.
 func spaceAdvice(parts []string, room uint64, emailLookup bool) string {
@@ -79,9 +93,12 @@ func spaceAdvice(parts []string, room uint64, emailLookup bool) string {
 
 	var steps []string
 	for _, name := range slices.Backward(parts) {
-		switch field, isUnique := strings.CutSuffix(name, UniqueSuffix); {
+		field, isUnique := strings.CutSuffix(name, UniqueSuffix)
+		drop := "run `tandem index drop " + shell.Word(field)
+
+		switch {
 		case isUnique:
-			steps = append(steps, "run `tandem index drop "+field+" --unique` if you need neither uniqueness nor lookups")
+			steps = append(steps, drop+" --unique` if you need neither uniqueness nor lookups")
 		case name == EventsPart:
 			step := fmt.Sprintf("share %d MiB among the nodes' --event-retention-mb", room>>20)
 			if room < minEventRoom {
@@ -89,9 +106,11 @@ func spaceAdvice(parts []string, room uint64, emailLookup bool) string {
 			}
 			steps = append(steps, step+" if no consumer, aggregator or `restore --at` needs older events")
 		case name == EmailField && emailLookup && !slices.ContainsFunc(parts, findsEmails):
-			steps = append(steps, "run `tandem index drop email`, since the unique constraint also finds users by email")
+			steps = append(steps, drop+"`, since the unique constraint also finds users by email")
+		case isFieldIndex(name):
+			steps = append(steps, drop+"` if queries by that field may scan")
 		default:
-			steps = append(steps, "run `tandem index drop "+name+"` if no client filters by "+name)
+			steps = append(steps, drop+"` if no client filters by "+name)
 		}
 	}
 

@@ -9,7 +9,8 @@ import (
 
 // benchSpace returns the compacted sizes of the users of "bench space", with the named parts.
 func benchSpace(users uint64, names string) Space {
-	perUser := map[string]uint64{"email": 50, "group": 42, "email:unique": 82, "attributes.a:unique": 82, EventsPart: 150}
+	perUser := map[string]uint64{"email": 50, "group": 42, "email:unique": 82, "attributes.a:unique": 82, EventsPart: 150,
+		"created": 45}
 	s := Space{JSON: 125 * users, Users: 118 * users, Nodes: 3, Shards: 24, Parts: map[string]uint64{},
 		EmailLookup: strings.Contains(names, "email:unique")}
 	for name := range strings.FieldsSeq(names) {
@@ -37,6 +38,7 @@ func TestFollowingTheAdviceOnSpaceEndsTheWarning(t *testing.T) {
 	for names, want := range map[string]string{
 		"email email:unique":                     "email",
 		"email group email:unique":               "email group",
+		"email group created":                    "created",
 		"email group events":                     "events",
 		"email email:unique attributes.a:unique": "email attributes.a:unique",
 	} {
@@ -82,6 +84,10 @@ func TestSpaceAtTheEdges(t *testing.T) {
 		"random attributes":  {Space{JSON: 1e9, Users: 19e8}, false, "users alone"},
 		"exactly twice":      {Space{JSON: 1e9, Users: 1e9, Parts: map[string]uint64{"group": 1e9}}, false, "drop group"},
 		"one byte too large": {Space{JSON: 1e9, Users: 1e9, Parts: map[string]uint64{"group": 1e9 + 1}}, true, "drop group"},
+		"a field index": {Space{JSON: 1e9, Users: 1e9, Parts: map[string]uint64{"attributes.$a": 1e9 + 1}}, true,
+			"drop 'attributes.$a'` if queries by that field may scan"},
+		"a constraint": {Space{JSON: 1e9, Users: 1e9, Parts: map[string]uint64{"attributes.$a:unique": 2e9}}, false,
+			"drop 'attributes.$a' --unique"},
 	} {
 		_, needsForce, warning := JudgeSpace(c.space)
 		if needsForce != c.needsForce || !strings.Contains(warning, c.says) || (warning == "") != (c.says == "") {

@@ -11,6 +11,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/router"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )
@@ -21,6 +22,8 @@ const (
 	// indexWindow limits how long SendIndexChange keeps trying further nodes, counted from the start of the survey. It
 	// is short enough for the last attempt to end before the gateway's timeout for writing its HTTP response.
 	indexWindow = 8 * time.Second
+
+	predatesFields = " runs a release that has indexes only on email and group; upgrade all nodes"
 )
 
 // IndexSurvey is the result of querying all nodes once about their indexes and unique constraints.
@@ -45,6 +48,8 @@ type IndexReport struct {
 	status nodeStatus
 	slot   shard.Slot
 	err    error
+
+	predatesFields bool // its release has no field indexes; known only to a survey that is to add one
 }
 
 // SurveyIndexes queries all nodes concurrently. With sample, each node also measures the size of some of its users, for
@@ -71,12 +76,15 @@ func SurveyIndexes(cluster Cluster, sample bool, adding string) IndexSurvey {
 // queryIndexes returns the report of one node. It has an error if a different node responds at that address.
 func queryIndexes(cluster Cluster, slot shard.Slot, sample bool, adding string) IndexReport {
 	commands := []string{"STATUS", "INDEX LIST", listConstraints}
-	if sample {
-		commands = append(commands, "INDEX SAMPLE")
-	}
 	field, isUnique := strings.CutSuffix(adding, shard.UniqueSuffix)
-	if sample && isUnique { // an earlier release rejects this, which leaves its first sample in place
-		commands = append(commands, "UNIQUE SAMPLE "+field)
+	switch {
+	case !sample:
+	case isUnique: // an earlier release rejects the second, which leaves its first sample in place
+		commands = append(commands, "INDEX SAMPLE", "UNIQUE SAMPLE "+field)
+	case adding != "" && index.IsField(adding):
+		commands = append(commands, "INDEX ESTIMATE "+adding)
+	default:
+		commands = append(commands, "INDEX SAMPLE")
 	}
 
 	r := IndexReport{slot: slot}
@@ -84,6 +92,9 @@ func queryIndexes(cluster Cluster, slot shard.Slot, sample bool, adding string) 
 		&r.IndexList, &r.Unique, &r.Sample, &r.Sample)
 	if isUnique && done > slices.Index(commands, listConstraints) {
 		err = nil // at most a sample has failed, and a constraint needs that only for a warning
+	}
+	if errors.Is(err, errRejected) && lacksIndexAction(err.Error()) {
+		r.predatesFields, err = true, nil
 	}
 
 	switch reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name)); {
@@ -96,6 +107,33 @@ func queryIndexes(cluster Cluster, slot shard.Slot, sample bool, adding string) 
 	}
 
 	return r
+}
+
+// IndexRefusal returns why the cluster cannot have the index that a survey is to add, or "". The nodes check this too,
+// but are not asked in a dry run. The survey must have at least one report.
+func IndexRefusal(survey IndexSurvey) string {
+	latest := survey.Reports[0]
+	if !index.IsField(survey.adding) {
+		return latest.Unsupported
+	}
+
+	others := 0
+	for _, other := range latest.Indexes {
+		if other.Enabled && index.IsField(other.Name) && other.Name != survey.adding {
+			others++
+		}
+	}
+	if others >= index.MaxFields {
+		return index.ErrTooManyFields.Error() + "; drop one first"
+	}
+
+	for _, r := range survey.Reports {
+		if r.predatesFields {
+			return r.slot.Name + predatesFields
+		}
+	}
+
+	return latest.FieldsUnsupported
 }
 
 // IndexSilence returns the error message for a survey without reports, with each node's reason.
@@ -131,6 +169,8 @@ func SendIndexChange(survey IndexSurvey, command string) textapi.IndexResult {
 		case err != nil, result.Code == textapi.Uncertain:
 			result.Error = cmp.Or(result.Error, fmt.Sprint(err))
 			code, outcome = textapi.Uncertain, "; the change may still take effect, and is safe to repeat"
+		case result.Code == textapi.Invalid && strings.HasPrefix(command, "INDEX "): // the name is valid in this release
+			return textapi.IndexResult{Code: textapi.Refused, Error: r.slot.Name + predatesFields}
 		case result.Code != textapi.Unavailable:
 			return result
 		}
@@ -148,14 +188,32 @@ func DescribeIndexes(survey IndexSurvey) api.ClusterIndexes {
 		Indexes: []api.IndexStatus{}, Unreachable: survey.Silent,
 		Unique: []api.ConstraintStatus{}, UniqueRevision: survey.Unique.Revision}
 
-	for _, index := range latest.Indexes {
-		all.Indexes = append(all.Indexes, describeIndex(survey, index))
+	// A node lists a dropped field index only until it has deleted the records, so the nodes' lists differ.
+	for _, report := range survey.Reports {
+		for _, listed := range report.Indexes {
+			if !slices.ContainsFunc(all.Indexes, func(s api.IndexStatus) bool { return s.Name == listed.Name }) {
+				all.Indexes = append(all.Indexes, describeIndex(survey, indexIn(latest, listed.Name)))
+			}
+		}
 	}
 	for _, c := range survey.Unique.Constraints {
 		all.Unique = append(all.Unique, describeConstraint(mergeWalks(c, survey.lists), all.Shards, all.Users))
 	}
 
 	return all
+}
+
+// indexIn returns an index as a node reports it. One that the node does not list is disabled and empty on its replicas.
+func indexIn(report IndexReport, name string) textapi.Index {
+	empty := textapi.Index{Name: name}
+	for _, listed := range report.Indexes {
+		if listed.Name == name {
+			return listed
+		}
+		empty.Replicas = make([]textapi.IndexReplica, len(listed.Replicas))
+	}
+
+	return empty
 }
 
 // describeIndex sums up the progress of an index on all replicas. latest is the index as reported by the node with the
@@ -167,18 +225,14 @@ func describeIndex(survey IndexSurvey, latest textapi.Index) api.IndexStatus {
 	var reported, pending int
 
 	for _, report := range survey.Reports {
-		i := slices.IndexFunc(report.Indexes, func(other textapi.Index) bool { return other.Name == latest.Name })
-		if i < 0 {
-			continue
-		}
-
-		for _, r := range report.Indexes[i].Replicas {
+		local := indexIn(report, latest.Name)
+		for _, r := range local.Replicas {
 			reported++
 			progress += r.Progress
 			status.Bytes += r.Bytes
 
 			switch {
-			case !r.Ready || !report.Indexes[i].Enabled || !latest.Enabled:
+			case !r.Ready || !local.Enabled || !latest.Enabled:
 				pending++
 			case ready[r.Shard] < 2: // count at most two: while a replica moves, three nodes may report the shard
 				ready[r.Shard]++
@@ -191,12 +245,16 @@ func describeIndex(survey IndexSurvey, latest textapi.Index) api.IndexStatus {
 	status.ReadyShards = len(ready)
 	status.Done = progress / float64(max(replicas, reported))
 
+	// Queries use a field index only once the router has heard of it.
+	isField := index.IsField(latest.Name)
+	isUnheard := isField && !slices.Contains(survey.cluster.Router.Views.Load().Indexed.Names, latest.Name)
+
 	switch {
-	case !latest.Enabled && progress > 0:
+	case !latest.Enabled && (progress > 0 || isField):
 		status.State = api.IndexDropping
 	case !latest.Enabled:
 		status.State = api.IndexOff
-	case pending > 0:
+	case pending > 0, isUnheard:
 		status.State = api.IndexBuilding
 	case status.ReadyReplicas < replicas:
 		status.State = api.IndexPartial
@@ -212,8 +270,8 @@ func describeIndex(survey IndexSurvey, latest textapi.Index) api.IndexStatus {
 func countUsers(survey IndexSurvey) (total uint64) {
 	users := map[int]uint64{} // number of users, by shard
 	for _, report := range survey.Reports {
-		for _, index := range report.Indexes {
-			for _, r := range index.Replicas {
+		for _, listed := range report.Indexes {
+			for _, r := range listed.Replicas {
 				users[r.Shard] = max(users[r.Shard], r.Users)
 			}
 		}

@@ -65,7 +65,7 @@ func buildOverview(monitor *Monitor) api.Overview {
 	addExpiries(&o, expiries, reports)
 	o.OneReplica = clusterOneReplica(o.Nodes)
 	o.Shards = describeShards(set, links, reports)
-	o.BuildingIndexes = buildingIndexes(reports, len(o.Shards))
+	o.IndexedFields, o.BuildingIndexes = set.Indexed.Names, buildingIndexes(reports, len(o.Shards))
 	o.Unique = overviewConstraints(reports, o.Shards)
 	for i, v := range set.Views {
 		addReplication(&o.Shards[i], v, set.Nodes, reports)

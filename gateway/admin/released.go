@@ -42,6 +42,11 @@ func withoutOfflineAdvice(reason string) string {
 // lacksCommand reports whether a node's rejection says that its release does not have a command.
 func lacksCommand(rejection string) bool { return strings.HasPrefix(rejection, "unknown command") }
 
+// lacksIndexAction is like lacksCommand, for the word after INDEX.
+func lacksIndexAction(rejection string) bool {
+	return strings.Contains(rejection, "INDEX needs an action")
+}
+
 // lacksRoom reports whether a repair waits for disk space. Earlier releases say so only in words.
 func lacksRoom(repair repairStatus) bool {
 	if repair.NoRoom != nil {

@@ -161,7 +161,7 @@ func IndexList(all ClusterIndexes) (names []string) {
 	return names
 }
 
-// IndexStatus describes one index, enabled or not.
+// IndexStatus describes one index. Only email and group have one while they are off.
 type IndexStatus struct {
 	Name          string  `json:"name"`
 	State         string  `json:"state"`

@@ -66,6 +66,9 @@ type Overview struct {
 	// because a difference may be intended.
 	Differences []string `json:"differentSettings,omitempty"`
 
+	// IndexedFields names the indexes other than email and group, ready or not.
+	IndexedFields []string `json:"indexedFields,omitempty"`
+
 	// BuildingIndexes has the progress, from 0 to 1, of each index that some replica is building. It has no effect on
 	// Health.
 	BuildingIndexes map[string]float64 `json:"buildingIndexes,omitempty"`

@@ -8,6 +8,9 @@ import (
 // UniqueHeader lists the unique fields in the response to a count, so that the read role can learn them.
 const UniqueHeader = "Tandem-Unique"
 
+// IndexedHeader is like UniqueHeader, in the same format, for the indexes other than email and group.
+const IndexedHeader = "Tandem-Indexed"
+
 // NoLookupHeader, with any value, keeps a request from being served by a unique constraint. A count by email then shows
 // whether the email has an index.
 const NoLookupHeader = "Tandem-No-Lookup"

@@ -11,6 +11,7 @@ import (
 	"tandem/gateway/admin"
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/wire/textapi"
 )
 
@@ -176,7 +177,7 @@ func serveIndexes(service *Service, _ *call) response {
 // of its text command.
 func changeIndex(noun, verb string) handler {
 	creates, isUnique := verb == "CREATE", noun == "UNIQUE"
-	check, suffix := shard.CheckIndex, ""
+	check, suffix := index.CheckName, ""
 	if isUnique {
 		check, suffix = shard.CheckConstraint, shard.UniqueSuffix
 	}
@@ -205,17 +206,17 @@ func changeIndex(noun, verb string) handler {
 		if creates {
 			projection = new(admin.ProjectSpace(survey))
 		}
-		revision, unsupported := survey.Reports[0].Revision, survey.Reports[0].Unsupported
+		revision, refusal := survey.Reports[0].Revision, admin.IndexRefusal(survey)
 		if isUnique {
 			survey = admin.KnowingConstraints(survey)
-			revision, unsupported = survey.Unique.Revision, survey.Unique.Unsupported
+			revision, refusal = survey.Unique.Revision, survey.Unique.Unsupported
 		}
 
 		switch {
 		case len(survey.Reports) == 0:
 			return problem(api.CodeChangeRefused, "the nodes' release has no unique constraints; upgrade them")
-		case creates && unsupported != "":
-			return problem(api.CodeChangeRefused, unsupported)
+		case creates && refusal != "":
+			return problem(api.CodeChangeRefused, refusal)
 		case dryRun:
 			return jsonResponse(api.IndexChange{Revision: revision, Projection: projection})
 		case creates && projection.NeedsForce && c.query.Get("force") != "true":

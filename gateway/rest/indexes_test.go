@@ -1,12 +1,14 @@
 package rest
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/gateway/router"
 	"tandem/wire/textapi"
 )
 
@@ -80,7 +82,9 @@ func TestAnIndexBeyondTwiceTheDataNeedsForce(t *testing.T) {
 		{0, true, "group", 200},
 		{0, true, "group?force=yes", 400},
 		{0, true, "group?dryRun=", 400},
-		{0, true, "name", 400},
+		{0, true, "id", 400},
+		{0, true, "attributes.a.b?dryRun=true", 400},
+		{0, true, "attributes.a%0AINDEX%20DROP%20email", 400},
 	} {
 		r.setIndexes(c.users, c.hasEmail, textapi.IndexReplica{})
 		r.Must(c.status, "PUT", indexesPath+"/"+c.path, "")
@@ -116,4 +120,112 @@ func TestIndexChangesTryTheOtherNodes(t *testing.T) {
 
 	fake.SetScript(script{"INDEX LIST": map[string]string{"error": `unknown command "INDEX"`}}, r.nodes...)
 	expect(503, "PUT", "db-0: its release has no indexes")
+}
+
+// listing returns the script of a node with four replicas of 100 users each, which also lists some field indexes.
+func listing(node int, revision uint64, fields ...textapi.Index) script {
+	list := textapi.IndexList{Revision: revision, Indexes: append([]textapi.Index{{Name: "email"}}, fields...)}
+	for i, index := range list.Indexes {
+		for s := range fake.TextShards {
+			if (s+1)%3 == node || s%3 == node {
+				replica := textapi.IndexReplica{Shard: s, Users: 100, Ready: index.Enabled}
+				list.Indexes[i].Replicas = append(list.Indexes[i].Replicas, replica)
+			}
+		}
+	}
+
+	return script{"INDEX LIST": list}
+}
+
+func TestNodesListDifferentFieldIndexes(t *testing.T) {
+	t.Parallel()
+	r := newNodesRig(t)
+	enabled, dropped := textapi.Index{Name: "name", Enabled: true}, textapi.Index{Name: "name"}
+	expect := func(when, want string) {
+		t.Helper()
+		got := ""
+		for _, index := range decodeAs[api.ClusterIndexes](t, r.Must(200, "GET", indexesPath, "").Body).Indexes[1:] {
+			got += index.Name + " " + index.State
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", when, got, want)
+		}
+	}
+
+	for i, n := range r.nodes {
+		fake.SetScript(listing(i, 1, enabled), n)
+	}
+	expect("before the router has heard of it", "name building")
+
+	views := *r.service.Router.Views.Load()
+	views.Indexed = router.Indexed{Revision: 1, Names: []string{"name"}}
+	r.service.Router.Views.Store(&views)
+	expect("afterwards", "name ready")
+
+	fake.SetScript(listing(0, 0), r.nodes[0])
+	expect("before a node has heard of it", "name building")
+
+	fake.SetScript(listing(0, 2), r.nodes[0])
+	expect("before other nodes have heard of the drop", "name dropping")
+
+	fake.SetScript(listing(1, 2), r.nodes[1])
+	fake.SetScript(listing(2, 2, dropped), r.nodes[2])
+	expect("while one node has records", "name dropping")
+
+	fake.SetScript(listing(2, 2), r.nodes[2])
+	expect("at the end", "")
+}
+
+func TestAFieldIndexCountsTowardsForce(t *testing.T) {
+	t.Parallel()
+	r := newNodesRig(t)
+	r.setIndexes(1e6, false, textapi.IndexReplica{})
+	fake.SetScript(script{"INDEX CREATE name": textapi.IndexResult{Changed: true}, "INDEX ESTIMATE name": textapi.IndexSample{
+		Users: 10, JSON: 1000, Stored: 400, Indexes: map[string]uint64{"name": 700}}}, r.nodes...)
+
+	if body := r.Must(409, "PUT", indexesPath+"/name", "").Body; !strings.Contains(body, "2.20 times") {
+		t.Errorf("got %s, want 2.20 times the JSON", body)
+	}
+	r.Must(200, "PUT", indexesPath+"/name?force=true", "")
+}
+
+func TestARefusedFieldIndexChangesNothing(t *testing.T) {
+	t.Parallel()
+	r := newNodesRig(t)
+	var eight []textapi.Index
+	for i := range 8 {
+		eight = append(eight, textapi.Index{Name: fmt.Sprint("attributes.", i), Enabled: true})
+	}
+	estimates := script{"INDEX ESTIMATE name": textapi.IndexSample{}, "INDEX ESTIMATE attributes.0": textapi.IndexSample{}}
+
+	for says, c := range map[string]struct {
+		node   int
+		script script
+	}{
+		"at most 8":        {0, listing(0, 8, eight...)},
+		"needs protocol 9": {0, script{"INDEX LIST": textapi.IndexList{Revision: 1, FieldsUnsupported: "needs protocol 9"}}},
+		"db-2 runs a release": {2, script{
+			"INDEX ESTIMATE name": map[string]string{"error": `INDEX needs an action, found "ESTIMATE name"`}}},
+	} {
+		r.setIndexes(1, true, textapi.IndexReplica{})
+		fake.SetScript(estimates, r.nodes...)
+		fake.SetScript(c.script, r.nodes[c.node])
+
+		for _, query := range []string{"?dryRun=true", "?force=true"} {
+			if body := r.Must(409, "PUT", indexesPath+"/name"+query, "").Body; !strings.Contains(body, says) {
+				t.Errorf("%s: got %s, want %q", query, body, says)
+			}
+		}
+		if lines := r.realChanges(); lines != nil {
+			t.Errorf("%s: sent %q", says, lines)
+		}
+	}
+
+	fake.SetScript(listing(0, 8, eight...), r.nodes[0])
+	r.Must(200, "PUT", indexesPath+"/attributes.0?dryRun=true", "") // one of the eight is no ninth
+
+	fake.SetScript(script{"INDEX DROP name": textapi.IndexResult{Code: textapi.Invalid, Error: "unknown"}}, r.nodes...)
+	if body := r.Must(409, "DELETE", indexesPath+"/name", "").Body; !strings.Contains(body, "upgrade all nodes") {
+		t.Errorf("a drop on an earlier release: got %s", body)
+	}
 }

@@ -49,6 +49,7 @@ type response struct {
 	readFrom        string // Tandem-Read-From
 	disconnected    string // Tandem-Disconnected
 	unique          string // Tandem-Unique
+	indexed         string // Tandem-Indexed
 	source          string // Tandem-Source
 	stamp           string // Tandem-Stamp
 	warning         string // Tandem-Warning
@@ -86,7 +87,7 @@ var headerNames = [...]string{
 	"Link", "X-Total-Count", "Allow", "Content-Type", "Connection",
 	"Retry-After", "Cache-Control", "Content-Length", "Content-Encoding", "Accept-Patch",
 	"Preference-Applied", "WWW-Authenticate", "WWW-Authenticate", "Vary", api.ReadFromHeader,
-	api.DisconnectedHeader, api.UniqueHeader, api.SourceHeader, api.StampHeader, api.WarningHeader,
+	api.DisconnectedHeader, api.UniqueHeader, api.IndexedHeader, api.SourceHeader, api.StampHeader, api.WarningHeader,
 }
 
 // writeResponse sends a response. If it has a reservation, the caller must send the body with writePaced.
@@ -146,7 +147,7 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 		resp.link, resp.totalCount, allow, cmp.Or(resp.contentType, contentType), connection,
 		retry, cache, length, encoding, resp.acceptPatch,
 		preference, resp.challenge, basic, vary, resp.readFrom,
-		resp.disconnected, resp.unique, resp.source, resp.stamp, resp.warning,
+		resp.disconnected, resp.unique, resp.indexed, resp.source, resp.stamp, resp.warning,
 	}
 	front.WriteResponse(w, resp.status, headerNames[:], values[:], resp.body, resp.reservation != nil)
 }
