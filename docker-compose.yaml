@@ -4,7 +4,7 @@
 #   TANDEM_HTTP_PORT            8080    host port of the gateway
 #   TANDEM_CLUSTER              tandem  cluster name; a node rejects another cluster's data
 #   TANDEM_SHARDS               24      number of shards; fixed at the first start
-#   TANDEM_INDEXES              email   indexes that a new cluster starts with, such as email:unique; empty for none
+#   TANDEM_INDEXES              email   indexes that a new cluster starts with, such as email:unique,created; empty for none
 #   TANDEM_HEAL_AFTER           30m     when a dead node's replicas are rebuilt on the others, or never
 #   TANDEM_PROMETHEUS_PORT      9090    host port in the observability profile
 #   TANDEM_GRAFANA_PORT         3000    host port in the observability profile

@@ -47,6 +47,7 @@ type mockFeed struct {
 	mutex       sync.Mutex
 	incarnation string
 	indexes     []string
+	indexed     string   // the value of api.IndexedHeader
 	since       []string // the resume token that each connection requested
 }
 
@@ -65,6 +66,7 @@ func newMockFeed(t *testing.T) *mockFeed {
 					return
 				}
 			}
+			w.Header().Set(api.IndexedHeader, f.indexed)
 			fmt.Fprint(w, `{"count":100}`)
 			return
 		}

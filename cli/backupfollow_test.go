@@ -142,3 +142,21 @@ func TestBackupRecordsTheIndexes(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupKeepsFieldIndexesThatAnEarlierGatewayOmits(t *testing.T) {
+	t.Parallel()
+	f := newMockFeed(t)
+
+	for i, c := range []struct{ header, want string }{
+		{"attributes.%C3%A4,name", "attributes.ä name"}, {"", "attributes.ä name"}, {"none", ""},
+	} {
+		f.mutex.Lock()
+		f.indexed = c.header
+		f.mutex.Unlock()
+
+		f.backUp(caughtUp(i + 1))
+		if got := manifest.IndexesAt(manifestIn(f.dir), time.Time{}).Names; strings.Join(got, " ") != c.want {
+			t.Errorf("after the header %q: got %q, want %q", c.header, got, c.want)
+		}
+	}
+}

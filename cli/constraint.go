@@ -14,18 +14,16 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/shard/index"
 )
 
 // checkIndexName returns an error unless name is an index or, with unique, a field that can be unique.
 func checkIndexName(name string, unique bool) error {
-	switch {
-	case unique:
+	if unique {
 		return shard.CheckConstraint(name)
-	case strings.HasPrefix(name, shard.AttributePrefix):
-		return fmt.Errorf("%q cannot have an index, only a unique constraint: add --unique", name)
 	}
 
-	return shard.CheckIndex(name)
+	return index.CheckName(name)
 }
 
 // createConstraint runs "tandem index create --unique".

@@ -74,10 +74,10 @@ func TestIndexNamesAreChecked(t *testing.T) {
 		err  error
 		want string
 	}{
-		{indexCreateFlags{Name: "attributes.login"}.Validate(), "add --unique"},
-		{indexDropFlags{Name: "attributes.login"}.Validate(), "add --unique"},
+		{indexCreateFlags{Name: "attributes.address.city"}.Validate(), "top-level"},
+		{indexDropFlags{Name: "attributes.login+each"}.Validate(), "top-level"},
 		{indexCreateFlags{Name: "group", Unique: true}.Validate(), "expected email or attributes.KEY"},
-		{indexCreateFlags{Name: "name"}.Validate(), "email or group"},
+		{indexCreateFlags{Name: "id"}.Validate(), "updated or attributes.KEY"},
 		{indexCreateFlags{Name: "email", PerGroup: true}.Validate(), "need --unique"},
 	} {
 		if c.err == nil || !strings.Contains(c.err.Error(), c.want) {

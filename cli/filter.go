@@ -28,7 +28,7 @@ func parseSoughtEmail(text string) (soughtEmail, error) {
 // searchFlags select the users of a list, a count or an export. The flag for an attribute is not --attribute, because
 // one more letter would make it another flag of the same commands.
 type searchFlags struct {
-	Filter        *exactText  `help:"Only the users that match this filter, such as 'attributes.plan!=free AND group<7'. Needs no index." placeholder:"FILTER" env:"-"`
+	Filter        *exactText  `help:"Only the users that match this filter, such as 'attributes.plan!=free AND group<7'. Scans, unless an index serves it." placeholder:"FILTER" env:"-"`
 	Email         soughtEmail `help:"Only the users with this email, ignoring ASCII case. Needs the email index, or unique emails." placeholder:"EMAIL" env:"-"`
 	Group         *decimal    `help:"Only the users of this group. Needs the group index, unless another flag selects users too." placeholder:"N" env:"-"`
 	Search        *exactText  `help:"Only the users whose name or email contains these words, ignoring case and accents." short:"q" placeholder:"TEXT" env:"-"`

@@ -33,7 +33,8 @@ type indexCommands struct {
 
 // Help returns the details that kong prints for the command.
 func (indexCommands) Help() string {
-	return "Requires the admin role. The cluster keeps serving, and builds an index even after the command has exited; " +
+	return "Up to 8 fields besides email and group can have an index. " +
+		"Requires the admin role. The cluster keeps serving, and builds an index even after the command has exited; " +
 		"repeat \"create\" to watch it again. Exit code: 0 done, 1 invalid request, 2 the change has begun but not " +
 		"finished, 3 the gateway or the cluster is unavailable, 5 refused, or users violate the constraint, 6 the " +
 		"token is missing or insufficient, 80 invalid flags."
@@ -64,11 +65,11 @@ func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
 	fmt.Fprintln(table, "INDEX\tSTATE\tDONE\tREADY REPLICAS\tSIZE")
 	for _, i := range all.Indexes {
 		if i.State == api.IndexOff {
-			fmt.Fprintf(table, "%s\t%s\t-\t-\t-\n", i.Name, i.State)
+			fmt.Fprintf(table, "%s\t%s\t-\t-\t-\n", printable(i.Name), i.State)
 			continue
 		}
-		fmt.Fprintf(table, "%s\t%s\t%d %%\t%d of %d\t%s\n", i.Name, i.State, int(100*i.Done), i.ReadyReplicas,
-			2*all.Shards, binarySize(i.Bytes))
+		fmt.Fprintf(table, "%s\t%s\t%d %%\t%d of %d\t%s\n", printable(i.Name), i.State, int(100*i.Done),
+			i.ReadyReplicas, 2*all.Shards, binarySize(i.Bytes))
 	}
 	_ = table.Flush() // writing to a strings.Builder cannot fail
 	text.WriteString(constraintTable(all.Unique))
@@ -88,7 +89,7 @@ func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
 
 // indexCreateFlags are the flags of "tandem index create".
 type indexCreateFlags struct {
-	Name   string `arg:"" help:"The index: email or group. With --unique: email or attributes.KEY." complete:"email,group"`
+	Name   string `arg:"" help:"The field: email, group, name, created, updated or attributes.KEY. With --unique: email or attributes.KEY." complete:"email,group,name,created,updated"`
 	Unique bool   `help:"Instead of an index, create a constraint that refuses duplicates, and list the existing ones." env:"-"`
 	Force  bool   `help:"Create the index even if users and indexes then take more than twice the users' JSON. With --unique: remove the field's options." env:"-"`
 	DryRun bool   `help:"Show the projected space, and change nothing." xor:"mode" env:"-"`
@@ -223,7 +224,7 @@ func warnOfSpace(out printer, p *api.IndexProjection) {
 
 // indexDropFlags are the flags of "tandem index drop".
 type indexDropFlags struct {
-	Name   string `arg:"" help:"The index: email or group. With --unique: email or attributes.KEY." complete:"email,group"`
+	Name   string `arg:"" help:"The field: email, group, name, created, updated or attributes.KEY. With --unique: email or attributes.KEY." complete:"email,group,name,created,updated"`
 	Unique bool   `help:"Drop the unique constraint on the field, and leave its index as it is." env:"-"`
 	waitFlags
 }
@@ -252,8 +253,12 @@ func (flags indexDropFlags) Run(out printer, gateway httpapi.Client) error {
 	if !change.Changed {
 		text = fmt.Sprintf("The index %s was not enabled.\n", flags.Name)
 	}
+	advice := ""
+	if !change.Changed && shard.CheckField(flags.Name) == nil {
+		advice = "to drop a unique constraint, add --unique\n"
+	}
 
-	return printResult(out, change, text, "")
+	return printResult(out, change, text, advice)
 }
 
 // patience has the poll interval and the timeouts of "tandem index create".
@@ -285,12 +290,12 @@ func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait
 
 	for changed := time.Now(); ; {
 		latest, err := httpapi.Indexes(gateway)
-		i := slices.IndexFunc(latest.Indexes, func(s api.IndexStatus) bool { return s.Name == name })
-		if err == nil && i >= 0 && latest.Revision >= revision {
-			if next := latest.Indexes[i]; next.Done != index.Done || next.State != index.State {
+		if err == nil && latest.Revision >= revision {
+			next := statusOfIndex(latest, name)
+			if next.Done != index.Done || next.State != index.State {
 				changed = time.Now()
 			}
-			all, index = latest, latest.Indexes[i]
+			all, index = latest, next
 		}
 		if goal == api.IndexReady && index.State != "" {
 			progress.Set(display, progress.Update{Phase: "indexing", Unit: "users",
@@ -316,6 +321,15 @@ func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait
 			return all, command.Exit(ExitIncomplete, fmt.Errorf("%w; %s", command.ErrInterrupted, resume))
 		}
 	}
+}
+
+// statusOfIndex returns the status of an index. A field index is not listed while it is off.
+func statusOfIndex(all api.ClusterIndexes, name string) api.IndexStatus {
+	if i := slices.IndexFunc(all.Indexes, func(s api.IndexStatus) bool { return s.Name == name }); i >= 0 {
+		return all.Indexes[i]
+	}
+
+	return api.IndexStatus{Name: name, State: api.IndexOff}
 }
 
 // describeStall returns a message with the progress of a stalled index, and the nodes that cannot be reached.

@@ -29,6 +29,11 @@ func TestIndexCommands(t *testing.T) {
 	large := api.IndexChange{Projection: &api.IndexProjection{Users: 9, JSONBytes: 2048, Ratio: 2.5, NeedsForce: true}}
 	created := api.IndexChange{Applied: true, Changed: true, Revision: 3, Projection: small.Projection}
 	ready := emailIndex(3, api.IndexReady, 48)
+	withName := func(state string) api.ClusterIndexes {
+		all := emailIndex(3, api.IndexOff, 0)
+		all.Indexes = append(all.Indexes, api.IndexStatus{Name: "name", State: state})
+		return all
+	}
 
 	for _, c := range []struct {
 		args      string
@@ -51,6 +56,12 @@ func TestIndexCommands(t *testing.T) {
 		{"drop email --wait", []any{created, ready}, exitConflict, "created again meanwhile"},
 		{"drop email", []any{created}, 0, "is dropped"},
 		{"drop email", []any{api.IndexChange{Applied: true}}, 0, "was not enabled"},
+		{"drop attributes.login", []any{api.IndexChange{Applied: true}}, 0, "add --unique"},
+		{"create name", []any{small, created, withName(api.IndexBuilding), withName(api.IndexReady)}, 0, "name is ready"},
+		{"create name", []any{small, created, ready}, exitConflict, "dropped meanwhile"},
+		{"drop name --wait", []any{created, withName(api.IndexDropping), ready}, 0, "is dropped"},
+		{"create name", []any{http.StatusBadRequest}, 1, "only on email and group; upgrade it"},
+		{"drop name", []any{http.StatusBadRequest}, 1, "only on email and group; upgrade it"},
 	} {
 		code, out, log, _ := commandAgainst(t, "index", c.args, c.responses...)
 		if code != c.code || !strings.Contains(out+log, c.want) {

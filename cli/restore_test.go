@@ -207,7 +207,7 @@ func TestRestoreCreatesIndexesAfterTheUsers(t *testing.T) {
 	dir, err := os.OpenRoot(f.dir)
 	if err == nil {
 		defer dir.Close()
-		m, _ := manifest.RecordIndexes(manifestIn(f.dir), []string{"email", "group"}, nil)
+		m, _ := manifest.RecordIndexes(manifestIn(f.dir), []string{"group", "attributes.$a?"}, nil)
 		err = manifest.Write(dir, m)
 	}
 	if err != nil {
@@ -216,7 +216,7 @@ func TestRestoreCreatesIndexesAfterTheUsers(t *testing.T) {
 	expectRun(t, 0, "the index group would be created", "restore", f.dir, "--dry-run")
 
 	for status, says := range map[int]string{http.StatusOK: "the index group is being built",
-		http.StatusForbidden: " index create group --gateway http://"} {
+		http.StatusForbidden: " index create 'attributes.$a?' --gateway http://"} {
 		target := newRig(t, ample, ample)
 		requested := make(chan string, 10)
 		gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -232,7 +232,7 @@ func TestRestoreCreatesIndexesAfterTheUsers(t *testing.T) {
 		defer gateway.Close()
 
 		expectRun(t, 0, says, "restore", f.dir, "--gateway", gateway.URL)
-		if len(requested) != 2 || <-requested != "PUT email map[old:10]" || <-requested != "PUT group map[old:10]" {
+		if len(requested) != 2 || <-requested != "PUT group map[old:10]" || <-requested != "PUT attributes.$a? map[old:10]" {
 			t.Errorf("status %d: the indexes were not requested once each, after the users", status)
 		}
 	}

@@ -36,7 +36,8 @@ const maxNamed = 100
 // Help returns the details that kong prints for the command.
 func (listFlags) Help() string {
 	return "Prints users as they arrive, in the cluster's order. The result is not a point-in-time snapshot. " +
-		"With --order-by, every 1,000 users take a scan, so give a --limit on a large cluster."
+		"With --order-by, every 1,000 users take a scan unless the field has an index, so give a --limit on a " +
+		"large cluster."
 }
 
 // Validate rejects a limit or offset that is out of range or combined with ids, and a repeated filter.

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/wire/host"
 	"tandem/wire/proc"
 	"tandem/wire/textapi"
@@ -99,13 +100,13 @@ func isNew(p Plan) bool {
 // knows that the unique constraints among them are verified. It also waits for the protocol version, before which
 // a new cluster refuses attributes.
 func awaitFounding(ctx context.Context, p Plan) error {
-	wanted, unique, err := shard.ParseIndexList(p.Indexes)
+	wanted, err := index.ParseList(p.Indexes)
 	if err != nil {
 		return err
 	}
 
 	for deadline := time.Now().Add(StartLimit); time.Now().Before(deadline); {
-		var ready [shard.NumIndexes]int
+		ready := map[string]int{}
 		verified, pending := 0, false
 		for _, addr := range p.Addrs {
 			// If the query fails, none of this node's replicas count as ready.
@@ -113,12 +114,12 @@ func awaitFounding(ctx context.Context, p Plan) error {
 			response, _ := Query(addr, "INDEX LIST")
 			_ = json.Unmarshal([]byte(response), &list)
 
-			for i, index := range list.Indexes {
-				ready[i] += len(slices.DeleteFunc(index.Replicas, func(r textapi.IndexReplica) bool { return !r.Ready }))
+			for _, i := range list.Indexes {
+				ready[i.Name] += len(slices.DeleteFunc(i.Replicas, func(r textapi.IndexReplica) bool { return !r.Ready }))
 			}
 
 			response, _ = Query(addr, "UNIQUE LIST")
-			verified += countVerified(response, unique)
+			verified += countVerified(response, wanted.Unique)
 
 			var copies textapi.Copies
 			response, err = Query(addr, "COPIES")
@@ -126,13 +127,8 @@ func awaitFounding(ctx context.Context, p Plan) error {
 			pending = pending || err != nil || copies.VersionPending
 		}
 
-		missing := wanted
-		for i := range shard.NumIndexes {
-			if ready[i] == 2*p.Shards {
-				missing &^= shard.IndexBit(i)
-			}
-		}
-		if missing == 0 && verified == len(unique)*len(p.Addrs) && !pending {
+		missing := slices.ContainsFunc(indexNames(wanted), func(name string) bool { return ready[name] != 2*p.Shards })
+		if !missing && verified == len(wanted.Unique)*len(p.Addrs) && !pending {
 			return nil
 		}
 
@@ -143,6 +139,17 @@ func awaitFounding(ctx context.Context, p Plan) error {
 
 	return fmt.Errorf("%w: the new cluster's protocol version or indexes are not ready after %v; see the logs in %s",
 		ErrProcess, StartLimit, p.Dir)
+}
+
+// indexNames returns the names in a list, other than those of constraints.
+func indexNames(list index.List) (names []string) {
+	for i, name := range shard.IndexNames {
+		if shard.HasIndex(list.BuiltIn, shard.Index(i)) {
+			names = append(names, name)
+		}
+	}
+
+	return append(names, list.Fields...)
 }
 
 // countVerified returns how many of the fields have a verified constraint in a response to UNIQUE LIST.

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/wire/proc"
 )
 
@@ -52,7 +53,7 @@ func Settle(p Plan) (Plan, error) {
 		return p, fmt.Errorf("%w: %w", ErrPlan, err)
 	}
 
-	if _, _, err := shard.ParseIndexList(p.Indexes); err != nil {
+	if _, err := index.ParseList(p.Indexes); err != nil {
 		return p, fmt.Errorf("%w: --indexes: %w", ErrPlan, err)
 	}
 

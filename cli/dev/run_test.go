@@ -16,6 +16,8 @@ func TestIgnoredIndexesNote(t *testing.T) {
 		{"email:unique, email", "email,email:unique", ""},
 		{"email:unique", "email", "  tandem index drop email\n  tandem index create email --unique\n"},
 		{"", "attributes.login:unique", "  tandem index drop attributes.login --unique\n"},
+		{"name,attributes.org", "attributes.org,name", ""},
+		{"attributes.$org", "created", "  tandem index drop created\n  tandem index create 'attributes.$org'\n"},
 	} {
 		note := ignoredIndexesNote(c.flag, c.enabled)
 		if _, commands, _ := strings.Cut(note, "\n"); commands != c.want || c.want == "" && note != "" {

@@ -13,6 +13,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/internal/shell"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/wire/proc"
 )
 
@@ -95,40 +96,45 @@ func enabledIndexes(p Plan) string {
 // lists the commands that create and drop indexes to match the flag. enabled is the result of enabledIndexes. The note
 // is "" if the indexes already match, or are unknown.
 func ignoredIndexesNote(flag, enabled string) string {
-	want, wantUnique, _ := shard.ParseIndexList(flag) // Settle has checked it
-	have, haveUnique, err := shard.ParseIndexList(enabled)
-	if err != nil && enabled != "none" || want == have && slices.Equal(wantUnique, haveUnique) {
+	want, _ := index.ParseList(flag) // Settle has checked it
+	have, err := index.ParseList(enabled)
+	if err != nil && enabled != "none" {
 		return ""
 	}
 
-	note := fmt.Sprintf("note: --indexes applies only to a new cluster. This one keeps its indexes (%s); to change "+
-		"them, run:\n", enabled)
-	for i, name := range shard.IndexNames {
-		switch {
-		case shard.HasIndex(want&^have, shard.Index(i)):
-			note += "  tandem index create " + name + "\n"
-		case shard.HasIndex(have&^want, shard.Index(i)):
-			note += "  tandem index drop " + name + "\n"
+	// Drops come first, because the numbers of indexes and of constraints are limited.
+	commands := ""
+	for _, name := range indexNames(have) {
+		if !slices.Contains(indexNames(want), name) {
+			commands += "  tandem index drop " + shell.Word(name) + "\n"
+		}
+	}
+	for _, name := range indexNames(want) {
+		if !slices.Contains(indexNames(have), name) {
+			commands += "  tandem index create " + shell.Word(name) + "\n"
 		}
 	}
 
-	// Drops come first, because the number of constraints is limited.
-	for _, field := range haveUnique {
-		if !hasField(wantUnique, field) {
-			note += "  tandem index drop " + shell.Word(field) + " --unique\n"
+	for _, field := range have.Unique {
+		if !hasField(want.Unique, field) {
+			commands += "  tandem index drop " + shell.Word(field) + " --unique\n"
 		}
 	}
-	for _, field := range wantUnique {
+	for _, field := range want.Unique {
 		switch {
-		case slices.Contains(haveUnique, field):
-		case hasField(haveUnique, field):
-			note += "  tandem index create " + shell.Word(field) + " --unique --force\n"
+		case slices.Contains(have.Unique, field):
+		case hasField(have.Unique, field):
+			commands += "  tandem index create " + shell.Word(field) + " --unique --force\n"
 		default:
-			note += "  tandem index create " + shell.Word(field) + " --unique\n"
+			commands += "  tandem index create " + shell.Word(field) + " --unique\n"
 		}
 	}
+	if commands == "" {
+		return ""
+	}
 
-	return note
+	return fmt.Sprintf("note: --indexes applies only to a new cluster. This one keeps its indexes (%s); to change "+
+		"them, run:\n%s", enabled, commands)
 }
 
 // hasField reports whether one of the named constraints is on the same field as another.

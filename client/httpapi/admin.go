@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"tandem/gateway/api"
+	"tandem/shard/index"
 )
 
 // Status returns the cluster overview, both as raw JSON and decoded. It does not retry.
@@ -95,7 +96,19 @@ func decodeIndexes(got reply, err error) (api.ClusterIndexes, error) {
 // CreateIndex enables an index, or with dryRun only estimates its size. In both cases, the result's Projection is set.
 func CreateIndex(c Client, name string, dryRun, force bool) (api.IndexChange, error) {
 	path := fmt.Sprintf("%s/%s?dryRun=%t&force=%t", indexesPath, url.PathEscape(name), dryRun, force)
-	return decodeProjection(send(c, request{method: http.MethodPut, path: path, changesNothing: dryRun}))
+	change, err := decodeProjection(send(c, request{method: http.MethodPut, path: path, changesNothing: dryRun}))
+
+	return change, explainUnknownIndex(name, err)
+}
+
+// explainUnknownIndex adds the reason to the error of a gateway that rejects a name which this release accepts.
+func explainUnknownIndex(name string, err error) error {
+	isNew := index.IsField(name) && index.CheckName(name) == nil
+	if isNew && StatusOf(err) == http.StatusBadRequest {
+		return fmt.Errorf("the gateway's release has indexes only on email and group; upgrade it (%w)", err)
+	}
+
+	return err
 }
 
 func decodeProjection(got reply, err error) (api.IndexChange, error) {
@@ -109,7 +122,10 @@ func decodeProjection(got reply, err error) (api.IndexChange, error) {
 
 // DropIndex disables an index.
 func DropIndex(c Client, name string) (api.IndexChange, error) {
-	return decodeChange(send(c, request{method: http.MethodDelete, path: indexesPath + "/" + url.PathEscape(name)}))
+	path := indexesPath + "/" + url.PathEscape(name)
+	change, err := decodeChange(send(c, request{method: http.MethodDelete, path: path}))
+
+	return change, explainUnknownIndex(name, err)
 }
 
 func decodeChange(got reply, err error) (api.IndexChange, error) {
@@ -122,8 +138,8 @@ func decodeChange(got reply, err error) (api.IndexChange, error) {
 }
 
 // EnabledIndexes returns the names of the indexes that are ready or being built. Unlike Indexes, it needs only the read
-// role, at a gateway of any release: it counts the users with an unlikely value in each indexed field, which a gateway
-// refuses if it lacks the index.
+// role, at a gateway of any release: it counts the users with an unlikely value of email and of group, which a gateway
+// refuses if it lacks the index. The IndexedFields follow.
 func EnabledIndexes(c Client) (names []string, err error) {
 	unlikely := strconv.Itoa(math.MinInt64)
 
@@ -139,7 +155,12 @@ func EnabledIndexes(c Client) (names []string, err error) {
 		}
 	}
 
-	return names, nil
+	fields, _, err := IndexedFields(c)
+	if err != nil {
+		return nil, err
+	}
+
+	return append(names, fields...), nil
 }
 
 // AcceptLoss compares the copies of the shards that have lost writes, and lets them continue from the best ones. It

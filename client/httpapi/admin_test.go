@@ -6,15 +6,21 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"tandem/gateway/api"
 )
 
 // An index that is being built counts, and an outage must not be taken for a missing index.
 func TestEnabledIndexesDuringTrouble(t *testing.T) {
 	for detail, want := range map[string][]string{
-		"db-1: the email index is still being built (40% of shard 3)": {"email", "group"},
+		"db-1: the email index is still being built (40% of shard 3)": {"email", "group", "name"},
 		"shard 3 is unavailable": nil,
 	} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.RawQuery == "" {
+				w.Header().Set(api.IndexedHeader, "name")
+				return
+			}
 			w.WriteHeader(http.StatusServiceUnavailable)
 			_, _ = w.Write([]byte(`{"detail":"` + detail + `"}`))
 		}))

@@ -174,10 +174,11 @@ func createIndexes(j job) {
 		switch {
 		case err != nil:
 			fmt.Fprintf(j.Log, "warning: the index %s was not created: %s\ncreate it with an admin token:\n"+
-				"  %s index create %[1]s %[4]s\n", progress.Printable(name), progress.Printable(err.Error()), proc.Program(),
-				targetFlags(j))
+				"  %s index create %s %s\n", progress.Printable(name), progress.Printable(err.Error()), proc.Program(),
+				progress.Printable(shell.Word(name)), targetFlags(j))
 		case change.Changed:
-			fmt.Fprintf(j.text, "the index %s is being built; \"%s index list\" shows its progress\n", name, proc.Program())
+			fmt.Fprintf(j.text, "the index %s is being built; \"%s index list\" shows its progress\n",
+				progress.Printable(name), proc.Program())
 		}
 	}
 }
