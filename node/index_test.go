@@ -1,13 +1,35 @@
 package main
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"tandem/node/bus"
+	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
+	"tandem/shard/search"
+	"tandem/wire"
 	"tandem/wire/textapi"
 )
+
+// expectResponse sends a text command, whose response must contain want.
+func expectResponse(t *testing.T, node *bus.Wiring, command, want string) {
+	t.Helper()
+
+	var got string
+	// A busy machine can cause a Raft election, during which no leader is known.
+	eventually(t, "the node knows a Raft leader", func() bool {
+		got = line(t, node, command)
+		return !strings.Contains(got, "not in contact with a majority")
+	})
+	if !strings.Contains(got, want) {
+		t.Fatalf("%s: got %s, want %s", command, got, want)
+	}
+}
 
 func TestIndexCommands(t *testing.T) {
 	nodes := startCluster(t)
@@ -22,7 +44,12 @@ func TestIndexCommands(t *testing.T) {
 		{"INDEX BUILD email", `found \"BUILD email\"`},
 		{"INDEX LIST email", "INDEX LIST takes 0 arguments"},
 		{"INDEX CREATE", "INDEX CREATE takes 1 argument"},
-		{"INDEX CREATE name", "expected email or group"},
+		{"INDEX CREATE id", "expected email, group, name, created, updated or attributes.KEY"},
+		{"INDEX CREATE attributes.a.b", "expected the key of a top-level attribute"},
+		{"INDEX DROP attributes.", "expected the key of a top-level attribute"},
+		{"INDEX ESTIMATE attributes.a:unique", "expected email, group, name"},
+		{"INDEX ESTIMATE", "INDEX ESTIMATE takes 1 argument"},
+		{"INDEX ESTIMATE created", `"indexes":{"created":0,"email":0,"group":0}}`},
 		{"INDEX SAMPLE", `{"users":0,"json":0,"stored":0,"indexes":{"email":0,"group":0}}`},
 		{"INDEX DROP email", `{"revision":0,"changed":false}`},
 		{"index create email", `{"revision":1,"changed":true}`},
@@ -30,15 +57,7 @@ func TestIndexCommands(t *testing.T) {
 		{"INDEX CREATE group", `{"revision":3,"changed":true}`},
 		{"INDEX DROP email", `{"revision":4,"changed":true}`},
 	} {
-		var got string
-		// A busy machine can cause a Raft election, during which no leader is known.
-		eventually(t, "the node knows a Raft leader", func() bool {
-			got = line(t, first, step[0])
-			return !strings.Contains(got, "not in contact with a majority")
-		})
-		if !strings.Contains(got, step[1]) {
-			t.Fatalf("%s: got %s, want %s", step[0], got, step[1])
-		}
+		expectResponse(t, first, step[0], step[1])
 	}
 
 	eventually(t, "every replica has only the group index, and every directory the later format", func() bool {
@@ -59,4 +78,101 @@ func TestIndexCommands(t *testing.T) {
 		}
 		return ready == [...]int{0, 2 * first.Layout.Shards}
 	})
+}
+
+// readyIndexes returns the names that INDEX LIST has after email and group. Those that some local replica lacks end in "?".
+func readyIndexes(t *testing.T, node *bus.Wiring) (names []string) {
+	for _, listed := range query[textapi.IndexList](t, node, "INDEX LIST").Indexes[shard.NumIndexes:] {
+		isMissing := slices.ContainsFunc(listed.Replicas, func(r textapi.IndexReplica) bool { return !r.Ready })
+		if isMissing || !listed.Enabled {
+			listed.Name += "?"
+		}
+		names = append(names, listed.Name)
+	}
+
+	return names
+}
+
+// startWithFieldIndexes starts a cluster, and returns the leader of shard 0 once that can have field indexes.
+func startWithFieldIndexes(t *testing.T) *bus.Wiring {
+	node := startCluster(t)[0]
+	eventually(t, "the directory has the format for field indexes", func() bool {
+		identity, err := store.ReadIdentity(node.DB)
+		return err == nil && identity.Format == store.FieldIndexFormat
+	})
+
+	return node
+}
+
+func TestFieldIndexCommands(t *testing.T) {
+	node := startWithFieldIndexes(t)
+	writeAll(t, connect(t, node), nodetest.IDs(0, 20), wire.Create, "Ada")
+
+	eventually(t, "INDEX ESTIMATE has a size", func() bool { // it does not wait until the users are in RocksDB
+		return query[textapi.IndexSample](t, node, "INDEX ESTIMATE name").Indexes["name"] > 0
+	})
+	if names := readyIndexes(t, node); names != nil {
+		t.Errorf("INDEX ESTIMATE has created %v", names)
+	}
+
+	var names []string
+	for i := range index.MaxFields {
+		names = append(names, fmt.Sprint("attributes.k", i))
+		expectResponse(t, node, "INDEX CREATE "+names[i], fmt.Sprintf(`{"revision":%d,"changed":true}`, i+1))
+	}
+	expectResponse(t, node, "INDEX CREATE name", "at most 8 indexes besides email and group")
+	expectResponse(t, node, "INDEX CREATE attributes.k3", `{"revision":9,"changed":false}`)
+	expectResponse(t, node, "INDEX DROP name", `{"revision":10,"changed":false}`)
+	eventually(t, "eight indexes are ready", func() bool { return slices.Equal(readyIndexes(t, node), names) })
+	expectResponse(t, node, "INDEX SAMPLE", `"attributes.k7":`)
+
+	// The new index takes the slot of the dropped one, probably before the replicas have cleared it.
+	expectResponse(t, node, "INDEX DROP attributes.k0", `{"revision":11,"changed":true}`)
+	expectResponse(t, node, "INDEX CREATE name", `{"revision":12,"changed":true}`)
+	names = append(names[1:], "name")
+	eventually(t, "name has replaced the dropped index", func() bool { return slices.Equal(readyIndexes(t, node), names) })
+	expectResponse(t, node, "VERIFY 0", `"correct":["name","attributes.k1",`)
+}
+
+func TestAWrongFieldIndexIsRebuilt(t *testing.T) {
+	node := startWithFieldIndexes(t)
+	c, ids := connect(t, node), nodetest.IDs(0, 4)
+	writeAll(t, c, ids[:3], wire.Create, "Ada")
+
+	find := func(field string) *wire.Message {
+		return c.askServed(&wire.Message{Kind: wire.Search, ID: 1, Limit: 10, Query: &wire.Query{},
+			Selection: &wire.Selection{Index: field, Terms: []wire.Term{{Field: "name", Op: search.Equal, Value: `"Ada"`, Then: 1}}}})
+	}
+	awaitIndex := func() {
+		t.Helper()
+		eventually(t, "the index finds three users", func() bool { return len(find("name").Records) == 3 })
+	}
+	// It changes RocksDB behind the replica's back, so the index's last write must be there already.
+	plant := func(id string, remove bool) {
+		_, bucket := shard.ShardOf(nodetest.Layout, id)
+		part := store.WithIndexChanges(store.Part{}, store.FamilyID(node.DB, 0), []index.Change{{Index: shard.NumIndexes,
+			Remove: remove, Row: index.Row{ID: id, Bucket: bucket}, Values: search.IndexValues("name", `"Ada"`)}})
+		if err := store.WriteBatch(node.DB, store.JoinParts(nil, []store.Part{part})); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	expectResponse(t, node, "INDEX CREATE name", `"changed":true`)
+	awaitIndex()
+	if got := find("created"); got.Code != wire.Backfilling {
+		t.Errorf("a missing index: got %+v, want Backfilling", got)
+	}
+
+	plant(ids[3], false)
+	if got := find("name"); got.Code != wire.Backfilling || !strings.Contains(got.Text, "outdated") {
+		t.Errorf("a record without a user: got %+v, want Backfilling for an outdated record", got)
+	}
+	awaitIndex()
+
+	for id, remove := range map[string]bool{ids[0]: true, ids[3]: false} {
+		plant(id, remove)
+		expectResponse(t, node, "VERIFY 0", `"wrong":["name"]`)
+		awaitIndex()
+	}
+	expectResponse(t, node, "VERIFY 0", `"correct":["name"],"building":[],"wrong":[],"faults":3`)
 }

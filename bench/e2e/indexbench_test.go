@@ -5,17 +5,26 @@ import (
 	"testing"
 
 	"tandem/bench/check"
+	"tandem/bench/load"
+	"tandem/bench/target"
 	"tandem/cli/dev"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
 )
 
-// removeEmailRecord removes one record of the email index of shard 0 from a stopped node.
-func removeEmailRecord(t *testing.T, dir string) {
+// removeIndexRecord removes one record of an index of shard 0 from a stopped node. A field index must be the only one.
+func removeIndexRecord(t *testing.T, dir, name string) {
 	t.Helper()
+	var built index.Built
+	if index.IsField(name) {
+		built.Progress[shard.NumIndexes], built.Fields[shard.NumIndexes] = index.Complete, name
+	} else {
+		built.Progress[shard.EmailIndex] = index.Complete
+	}
+
 	editShard(t, dir, 1, func(db store.DB, _ store.Cursor, users []shard.Record) store.Part {
-		changes := index.Derive(index.Progress{shard.EmailIndex: index.Complete}, scrubLayout, users, nil)
+		changes := index.Derive(&built, scrubLayout, users, nil)
 		changes[0].Remove = true
 		return store.WithIndexChanges(store.Part{}, store.FamilyID(db, 0), changes[:1])
 	})
@@ -23,30 +32,38 @@ func removeEmailRecord(t *testing.T, dir string) {
 
 func TestVerifyFindsAMissingIndexRecord(t *testing.T) {
 	t.Parallel()
-	plan := planTest(t, scrubLayout.Nodes)
-	plan.Shards = scrubLayout.Shards
-	plan.Indexes = "email,group"
-	plan.Flags = []string{"--scrub-every", "0"} // a scrub would find the fault first
-	c := startPlan(t, plan)
-	createMany(t, c, 0, 60)
+	for _, name := range []string{"email", "created"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			plan := planTest(t, scrubLayout.Nodes)
+			plan.Shards = scrubLayout.Shards
+			plan.Indexes = "email,group,created"
+			plan.Flags = []string{"--scrub-every", "0"} // a scrub would find the fault first
+			c := startPlan(t, plan)
+			createMany(t, c, 0, 60)
+			if got := load.EnabledIndexes(target.Service{URL: "http://" + plan.HTTP}); got != plan.Indexes {
+				t.Errorf("a report would name the indexes %q, want %q", got, plan.Indexes)
+			}
 
-	c.flushAndStop(0)
-	removeEmailRecord(t, c.dataDirs()[0])
-	c.start(0)
-	c.settle()
+			c.flushAndStop(0)
+			removeIndexRecord(t, c.dataDirs()[0], name)
+			c.start(0)
+			c.settle()
 
-	nodes := "db-0=" + plan.Addrs[0] + ",db-1=" + plan.Addrs[1] + ",db-2=" + plan.Addrs[2]
-	code, out := runBench(t, "verify", "--nodes", nodes)
-	if code != check.ExitWrong || !strings.Contains(out, "11 indexes on the replicas match their users, 1 DO NOT") ||
-		!strings.Contains(out, "shard 0 on "+plan.Addrs[0]+": the email index differs") {
-		t.Fatalf("got exit code %d, want ExitWrong and only the email index of shard 0 on db-0: %s", code, out)
-	}
+			nodes := "db-0=" + plan.Addrs[0] + ",db-1=" + plan.Addrs[1] + ",db-2=" + plan.Addrs[2]
+			code, out := runBench(t, "verify", "--nodes", nodes)
+			if code != check.ExitWrong || !strings.Contains(out, "17 indexes on the replicas match their users, 1 DO NOT") ||
+				!strings.Contains(out, "shard 0 on "+plan.Addrs[0]+": the "+name+" index differs") {
+				t.Fatalf("got exit code %d, want ExitWrong and only that index of shard 0 on db-0: %s", code, out)
+			}
 
-	awaitText(t, "VERIFY 0", func() (string, error) { return dev.Query(plan.Addrs[0], "VERIFY 0") },
-		`"correct":["email","group"]`, `"faults":1`)
-	code, out = runBench(t, "verify", "--nodes", nodes)
-	if code != check.ExitPass || !strings.Contains(out, "12 indexes") || !strings.Contains(out, "found wrong earlier") {
-		t.Errorf("got exit code %d, want a pass that mentions the rebuilt index: %s", code, out)
+			awaitText(t, "VERIFY 0", func() (string, error) { return dev.Query(plan.Addrs[0], "VERIFY 0") },
+				`"correct":["email","group","created"]`, `"faults":1`)
+			code, out = runBench(t, "verify", "--nodes", nodes)
+			if code != check.ExitPass || !strings.Contains(out, "18 indexes") || !strings.Contains(out, "found wrong earlier") {
+				t.Errorf("got exit code %d, want a pass that mentions the rebuilt index: %s", code, out)
+			}
+		})
 	}
 }
 
@@ -109,6 +126,8 @@ func TestBenchmarksOfOwnClusters(t *testing.T) {
 		"against a 1 KiB name: ":     "attributes --rounds 1 --duration 1s --records 100 --connections 2",
 		"creates against plain ones: ": "index unique --rounds 1 --duration 1s --records 500 --rest 0s --load-rate 50 " +
 			"--connections 2",
+		"creates with one index against none: ": "index fields --rounds 1 --queries 5 --duration 300ms --records 1000 " +
+			"--rest 0s --connections 2",
 		"requests meanwhile": "search --rounds 1 --duration 0s --records 500 --rest 0s --rate 50",
 	} {
 		code, out := runBench(t, append(strings.Fields(args), "--dir", t.TempDir())...)

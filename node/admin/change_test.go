@@ -11,6 +11,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/shard/views"
+	"tandem/wire/textapi"
 )
 
 func TestCommandsOutlastAnElection(t *testing.T) {
@@ -38,6 +39,26 @@ func TestCommandsOutlastAnElection(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestFieldIndexesNeedProtocol9(t *testing.T) {
+	state := &views.State{Version: shard.FieldIndexesSince - 1, IndexRevision: 2}
+
+	for create, want := range map[bool]textapi.IndexResult{
+		true:  {Code: textapi.Refused, Error: noFieldIndexesYet},
+		false: {Revision: 2},
+	} {
+		entry, result := stepIndex(state, state, "name", create)
+		if entry != nil {
+			t.Errorf("create %v: got a Raft entry, which an older node cannot apply", create)
+		}
+		if result == nil || *result != want {
+			t.Errorf("create %v: got %+v, want %+v", create, result, want)
+		}
+	}
+	if entry, result := stepIndex(state, state, "group", true); entry == nil {
+		t.Errorf("group: got %+v, want a Raft entry", result)
 	}
 }
 

@@ -31,7 +31,7 @@ func TestGetFromCorruptReplicaReportsCorruption(t *testing.T) {
 		state.Damage.Reason = reason
 		wiring.ByShard[5] = bus.NewReplicaLoop()
 		share := replicas.Share{Loop: wiring.ByShard[5],
-			Replicas: []replicas.Replica{replicas.New(state, db, store.Meta{}, index.Progress{})}}
+			Replicas: []replicas.Replica{replicas.New(state, db, store.Meta{}, index.Built{})}}
 		go replicas.Run(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, share)
 
 		want := "no user has the id"
@@ -53,7 +53,7 @@ func TestGetWithoutARoleReportsNoMissingUser(t *testing.T) {
 	state := replica.State{Known: true, View: shard.View{Epoch: 2, Leader: 1, Backup: 3}}
 	wiring.ByShard[0] = bus.NewReplicaLoop()
 	share := replicas.Share{Loop: wiring.ByShard[0],
-		Replicas: []replicas.Replica{replicas.New(state, wiring.DB, store.Meta{}, index.Progress{})}}
+		Replicas: []replicas.Replica{replicas.New(state, wiring.DB, store.Meta{}, index.Built{})}}
 	go replicas.Run(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, share)
 
 	if got := fmt.Sprint(handleGet(wiring, []string{id})); !strings.Contains(got, movedAway) {

@@ -22,10 +22,10 @@ func TestVerifyReportsAWrongIndexOnce(t *testing.T) {
 	wiring.ByShard = make([]*bus.ReplicaLoop, nodetest.Layout.Shards)
 	wiring.ByShard[0] = loop
 
-	complete := index.Progress{shard.EmailIndex: index.Complete}
+	complete := index.Built{Progress: index.Progress{shard.EmailIndex: index.Complete}}
 	unindexed := []shard.Entry{{Result: shard.Created, ID: nodetest.IDs(0, 1)[0], Email: "e", Epoch: 1, LSN: 1}}
 	part := store.EntriesPart(nodetest.EmptyCopy(wiring.DB, 0), unindexed, false, 0)
-	part = store.WithProgress(part, store.FamilyID(wiring.DB, 0), complete)
+	part = store.WithProgress(part, store.FamilyID(wiring.DB, 0), &complete)
 	if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, []store.Part{part})); err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func TestVerifyReportsAWrongIndexOnce(t *testing.T) {
 	}
 
 	rejection := <-loop.IndexTasks
-	state, _ = index.Finish(state, &rejection.Task, nodetest.Layout, nil, nil)
+	state = index.Finish(state, &rejection.Task)
 	want = verifyResponse{Correct: none, Building: email, Wrong: none, Faults: 1}
 	if got := verify(state); !reflect.DeepEqual(got, want) || len(loop.IndexTasks) != 0 {
 		t.Errorf("after the rejection: got %+v and %d tasks, want %+v and none", got, len(loop.IndexTasks), want)

@@ -242,7 +242,7 @@ func TestOtherFormatsAreRejectedUnchanged(t *testing.T) {
 	for identity, text := range map[string]string{
 		`{"format":1}`: "older program",
 		`{"format":4}`: "older program",
-		fmt.Sprintf(`{"format":%d,"shards":[]}`, store.OverlapFormat+1): "newer program",
+		fmt.Sprintf(`{"format":%d,"shards":[]}`, store.NewestFormat+1): "newer program",
 		"\x93binary": "unknown format",
 	} {
 		dir := savedNode(t, "db-0")

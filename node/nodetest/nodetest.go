@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"tandem/node/config"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/shard/views"
 	"tandem/wire/proc"
@@ -195,6 +197,31 @@ func Overwrite(t *testing.T, db store.DB, s int, key, value string) {
 	if err := store.WriteBatch(db, store.JoinParts(nil, []store.Part{part})); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// CorrectIndexes returns the names of the indexes of shard s that are complete, and agree with its users.
+func CorrectIndexes(t *testing.T, db store.DB, l shard.Layout, s int) (names []string) {
+	t.Helper()
+	scan := store.OpenScan(db, s)
+	defer store.CloseScan(scan)
+
+	cursor, cursorErr := store.NewCursor(scan)
+	users, usersErr := store.ReadBuckets(scan, &cursor.Counts, 0, index.Complete)
+	check, checkErr := store.NewIndexCheck(scan)
+	store.Expect(&check, index.Derive(&check.Built, l, users, nil))
+	_, err := store.ReadIndexes(scan, &check, math.MaxInt)
+	if err = errors.Join(cursorErr, usersErr, checkErr, err); err != nil {
+		t.Fatal(err)
+	}
+
+	correct := index.Load(check.Built).Ready &^ store.WrongIndexes(&check)
+	for i := range index.Slots {
+		if index.Has(correct, i) {
+			names = append(names, index.NameOf(&check.Fields, i))
+		}
+	}
+
+	return names
 }
 
 // AwaitRocksDB waits until RocksDB has applied the whole WAL.

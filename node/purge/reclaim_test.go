@@ -4,6 +4,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 )
 
@@ -102,6 +104,36 @@ func TestAWrongSampleCostsOneCompaction(t *testing.T) {
 	}
 }
 
+// The records of an array can be many times the size of its user, and must not pass for garbage.
+func TestIndexedArraysAreNotReclaimed(t *testing.T) {
+	const users = 2000
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	elements := strings.Join(strings.Split("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ", ""), `","`)
+	entries := nodetest.Log(0, 1, users, 1)
+	for i := range entries {
+		entries[i].Name, entries[i].Attributes = "n", `{"tags":["`+elements+`"]}`
+	}
+
+	enabled := index.Enable(0, index.Fields{shard.NumIndexes: "attributes.tags"})
+	indexes, records := index.Maintain(index.Emptied(index.State{}, enabled), nodetest.Layout, entries, nil)
+	c := nodetest.EmptyCopy(w.DB, 0)
+	writeAndFlush(t, w.DB, store.WithIndexChanges(store.EntriesPart(c, entries, true, 1), c.Family, records))
+	info := bus.ReplicaInfo{State: serving, Users: users, DB: w.DB, Indexes: indexes}
+
+	var r reclaimState
+	for check := range 5 {
+		info.State.Log.Applied += users // overwrites make it take a sample
+		if took, err := reclaim(&w.Node, &r, info); err != nil || took > 0 {
+			t.Fatalf("check %d: compacted for %v, error %v; want no compaction", check, took, err)
+		}
+		r.overwriting.ChangedAt -= shard.ReclaimEvery
+		r.decision.SampledAt = 0
+	}
+	if r.decision.Sampled == 0 {
+		t.Error("no sample was taken, so the test proves nothing")
+	}
+}
+
 func TestReclaimReportsACorruptFile(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1)
 	w.Retention.For = int64(time.Hour)
@@ -121,7 +153,7 @@ func TestReclaimReportsACorruptFile(t *testing.T) {
 	states.Store(&[]replica.State{serving})
 	fakeLoops(t, w, &states)
 
-	_, err = store.SampleShard(w.DB, 0, 0)
+	_, _, err = store.SampleShard(w.DB, 0)
 	reportCorruption(&w.Replicas, 1, store.Suspects(w.DB, 0, err))
 	go RunReclaim(&w.Node, &w.Replicas)
 

@@ -21,7 +21,7 @@ func TestJobsSurviveTheReplacementOfAFamily(t *testing.T) {
 		func() error { store.CompactUsers(db, 0); return store.FlushShard(db, 0) },
 		func() error {
 			_, garbageErr := store.GarbageOf(db, 0, 1)
-			_, sampleErr := store.SampleShard(db, 0, 1)
+			_, _, sampleErr := store.SampleShard(db, 0)
 			_, timeErr := store.SnapshotTime(db, 0)
 			_, eraseErr := store.EraseWindow(db, 0, 1)
 			_, expiredErr := store.FindExpired(db, 0, shard.Expiry{})

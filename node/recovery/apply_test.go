@@ -9,6 +9,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/views"
 	"tandem/wire"
 )
@@ -116,6 +117,11 @@ func TestRecoverDirectoriesOfBothFormats(t *testing.T) {
 
 // The directory of db-0 was copied before the first index, and that of db-1 after it.
 func TestRecoveryKeepsTheIndexesAndTheirFormat(t *testing.T) {
+	recoversIndexes(t, index.Fields{}, store.ExtendedFormat)
+	recoversIndexes(t, index.Fields{shard.NumIndexes + 3: "attributes.org"}, store.FieldIndexFormat)
+}
+
+func recoversIndexes(t *testing.T, fields index.Fields, format int) {
 	dirs := []string{t.TempDir(), t.TempDir()}
 	before, _, first := newStore(t, dirs[0], 0, "db-0,db-1,db-2,db-3")
 	after, identity, second := newStore(t, dirs[1], 1, "db-0,db-1,db-2,db-3")
@@ -125,7 +131,8 @@ func TestRecoveryKeepsTheIndexesAndTheirFormat(t *testing.T) {
 	members := []uint64{first, second, memberOf(2), memberOf(3)}
 	initial := views.InitialEntries(founders, members)
 	known := loadState(t, initial, first)
-	known.Version, known.Indexes, known.IndexRevision = wire.Most, shard.IndexBit(shard.GroupIndex), 1
+	known.Version, known.Indexes, known.IndexRevision = wire.Most, shard.IndexBit(shard.GroupIndex), 2
+	known.IndexedFields = fields
 
 	indexed := views.Recovery{Known: []views.State{known}, Members: members, Epoch: 100}
 	for _, v := range known.Views {
@@ -144,8 +151,11 @@ func TestRecoveryKeepsTheIndexesAndTheirFormat(t *testing.T) {
 	must(t, err, Apply(p, time.UnixMilli(testNow)))
 
 	for _, f := range inspect() {
-		if f.State.Indexes != known.Indexes || f.Identity.Format != store.ExtendedFormat || f.Identity.Slot != nil || isResized(f) {
-			t.Errorf("%s: got indexes %b and identity %+v", f.Identity.Node, f.State.Indexes, f.Identity)
+		if got := views.EnabledIndexes(&f.State); got != views.EnabledIndexes(&known) {
+			t.Errorf("%s: got the indexes %+v", f.Identity.Node, got)
+		}
+		if f.Identity.Format != format || f.Identity.Slot != nil || isResized(f) {
+			t.Errorf("%s: got the identity %+v", f.Identity.Node, f.Identity)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/shard/views"
 )
@@ -79,6 +80,41 @@ func TestRecoverAppendsAWitnessSuffix(t *testing.T) {
 		if got := p.Stores[1].Replicas[0]; got != want || strings.Contains(report, "witness's copy") {
 			t.Errorf("got %+v, want %+v and no note on the suffix in\n%s", got, want, report)
 		}
+	}
+}
+
+// Rule R108: an index that the delete does not name cannot be maintained.
+func TestAnAppendedSuffixMaintainsFieldIndexes(t *testing.T) {
+	witness := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0).DB
+	backup := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 1, 0).DB
+
+	log := nodetest.Log(0, 1, 4, 1)
+	log[2].Result, log[2].ID, log[2].Name = shard.Updated, log[0].ID, "new"
+	log[3] = shard.Entry{Result: shard.Deleted, ID: log[1].ID, Epoch: 1, LSN: 4}
+	log[2].Replaced = `{"name":["` + log[0].Name + `"],"created":[]}`
+	log[3].Replaced = `{"name":["` + log[1].Name + `"]}`
+
+	fields := index.Fields{shard.NumIndexes: "name", "created"}
+	state, records := index.Maintain(index.Emptied(index.State{}, index.Enable(0, fields)), nodetest.Layout, log[:2], nil)
+	target := nodetest.EmptyCopy(backup, 0)
+	part := store.WithIndexChanges(store.EntriesPart(target, log[:2], true, 1), target.Family, records)
+	must(t, store.WriteBatch(backup, store.JoinParts(nil, []store.Part{store.WithProgress(part, target.Family, &state.Built)})))
+	part, suffix := nodetest.SuffixPart(witness, 0, log[2:]...)
+	must(t, store.WriteBatch(witness, store.JoinParts(nil, []store.Part{part})))
+
+	to := openStore{layout: nodetest.Layout}
+	to.DB = backup
+	must(t, appendSuffix(witness, to, 0, &suffix))
+
+	if got := nodetest.CorrectIndexes(t, backup, nodetest.Layout, 0); !slices.Equal(got, []string{"name"}) {
+		t.Errorf("got the correct indexes %v, want only name", got)
+	}
+
+	scan := store.OpenScan(backup, 0)
+	defer store.CloseScan(scan)
+	stored, err := store.GetFrom(scan, []byte(store.MetaIndexes))
+	if built := store.DecodeProgress(stored); err != nil || built.Progress[shard.NumIndexes+1] != index.Stale {
+		t.Errorf("got %+v and the error %v, want created to be stale", built, err)
 	}
 }
 

@@ -74,7 +74,7 @@ func TestAnEventGetsTheStateThatWasPublishedBeforeIt(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	loop := bus.NewReplicaLoop()
 	loop.Leases = make(chan []*replica.Event)
-	r := New(replica.New(replica.Config{Peer: "db-1"}, 1), w.DB, store.Meta{}, index.Progress{})
+	r := New(replica.New(replica.Config{Peer: "db-1"}, 1), w.DB, store.Meta{}, index.Built{})
 	w.State.Store(&views.State{})
 	go Run(&w.Node, &bus.Replicas{ByShard: []*bus.ReplicaLoop{loop}}, &w.Storage, &w.Peers, Share{loop, []Replica{r}})
 

@@ -131,7 +131,7 @@ func TestPageIsConsistent(t *testing.T) {
 // writes in memory.
 func TestALookupIsProbedFirst(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2)
-	r := &Replica{state: replica.State{Shard: 2}, db: wiring.DB, contents: contents{indexes: index.Load(index.Progress{index.Complete})}}
+	r := &Replica{state: replica.State{Shard: 2}, db: wiring.DB, contents: contents{indexes: index.Load(index.Built{Progress: index.Progress{index.Complete}})}}
 
 	var entries []shard.Entry
 	for i, id := range nodetest.IDs(2, 3) {

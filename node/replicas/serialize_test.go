@@ -1,6 +1,7 @@
 package replicas
 
 import (
+	"slices"
 	"testing"
 
 	"tandem/node/bus"
@@ -8,6 +9,7 @@ import (
 	"tandem/node/startup"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/wire/host"
 )
@@ -22,7 +24,7 @@ func TestSnapshotsAreStored(t *testing.T) {
 	expired := []shard.Entry{{Request: shard.RequestID{3}, Result: shard.Created, ID: "a", Name: "Ada", Epoch: 3, LSN: 6}}
 	now := host.Clock()
 	for s, complete := range map[int]bool{held[0]: true, held[1]: false} {
-		r := &Replica{state: replica.State{Shard: s}, db: wiring.DB}
+		r := &Replica{state: replica.State{Shard: s}, db: wiring.DB, enabled: &index.Enabled{}}
 		parts := serializeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: []shard.Entry{{ID: "old", Result: shard.Created,
 			Epoch: 1,
 			LSN:   1}}}, 1)
@@ -56,6 +58,40 @@ func TestSnapshotsAreStored(t *testing.T) {
 		err = store.WalkScan(store.OpenScan(wiring.DB, s), []byte{shard.UserPrefix}, count)
 		if err != nil || users != map[bool]int{true: 2}[s == held[0]] {
 			t.Errorf("shard %d: got %d users, error %v; want 2 after a complete snapshot and 0 otherwise", s, users, err)
+		}
+	}
+}
+
+func TestASnapshotArrivesIndexed(t *testing.T) {
+	enabled := index.Enable(shard.IndexBit(shard.GroupIndex), index.Fields{index.Slots - 1: "attributes.tags"})
+	records := []shard.Record{{ID: "a", Attributes: `{"tags":["x","y"]}`, Epoch: 3, LSN: 7}, {ID: "b", Epoch: 3, LSN: 9}}
+
+	for _, staged := range []bool{false, true} {
+		db := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0).DB
+		r := &Replica{db: db, enabled: &enabled}
+		fx := &replica.Effect{Staged: staged, Records: records, LSN: 9, LastEpoch: 3, History: []shard.Position{{Epoch: 3, LSN: 1}}}
+
+		// The WAL loop would send a staged snapshot to another column family. Here the empty one stands in for it.
+		var parts []store.Part
+		if staged {
+			serializeStage(nil, nodetest.Layout, r, fx, 1)
+		} else {
+			parts = serializeWipe(nil, nodetest.Layout, r, fx, 1)
+		}
+		parts = serializeSnapshotUsers(parts, nodetest.Layout, r, fx, 1)
+		parts = serializeSnapshotEnd(parts, nodetest.Layout, r, fx, 1)
+		if staged {
+			serializeSwap(nil, nodetest.Layout, r, fx, 1)
+		}
+		if err := store.WriteBatch(db, store.JoinParts(nil, parts)); err != nil {
+			t.Fatal(err)
+		}
+
+		if got := nodetest.CorrectIndexes(t, db, nodetest.Layout, 0); !slices.Equal(got, []string{"group", "attributes.tags"}) {
+			t.Errorf("staged %v: got the correct indexes %v, want both", staged, got)
+		}
+		if task := index.NextTask(r.indexes, enabled); task.Action != index.Idle {
+			t.Errorf("staged %v: the replica has the task %+v, want none", staged, task)
 		}
 	}
 }

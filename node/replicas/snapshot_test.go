@@ -28,7 +28,7 @@ func TestANodeStagesOneSnapshotAtATime(t *testing.T) {
 		state.Known, state.View = true, shard.View{Epoch: 2, Leader: 1}
 		state.Backing.Upstream = leader
 		loops.Loops[s] = bus.NewReplicaLoop()
-		r := New(state, w.DB, store.Meta{}, index.Progress{})
+		r := New(state, w.DB, store.Meta{}, index.Built{})
 		go Run(&w.Node, loops, &w.Storage, &w.Peers, Share{loops.Loops[s], []Replica{r}})
 	}
 	go RunSnapshotStarts(loops, &w.Storage)

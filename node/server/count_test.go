@@ -31,7 +31,7 @@ func TestOnlyAServingReplicaJudgesTheIndex(t *testing.T) {
 		confirmed := make(chan shard.Reply, 1)
 		confirmed <- shard.Reply{Refusal: c.refusal}
 
-		scanned := &bus.ShardScan{Indexes: index.State{Ready: c.ready}}
+		scanned := &bus.ShardScan{Indexes: index.State{Ready: index.Set(c.ready)}}
 		got := confirmIndexed(node, 1, 0, scanned, &shard.Filter{Fields: shard.HasEmail, Email: "a"}, confirmed)
 		if (got == nil) != (c.want == 0) || got != nil && got.Code != c.want {
 			t.Errorf("%+v: got %+v", c, got)

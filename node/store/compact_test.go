@@ -135,7 +135,7 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 	db, _ := layeredShard(t)
 
 	deleteUsers(t, db, 0, garbageUsers, 50)
-	sample, err := SampleShard(db, 0, 0)
+	sample, _, err := SampleShard(db, 0)
 	if err != nil || len(sample.Hollow) > 0 || sample.Users < shard.SampleUsers || sample.Bytes != 115*sample.Users {
 		t.Fatalf("with scattered deletes: got sample %+v, error %v; want no hollow buckets", sample, err)
 	}
@@ -143,7 +143,7 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 	Compact(db, 0, shard.AllBuckets())
 	deleteUsers(t, db, 100*40, 120*40, 1)
 
-	sample, err = SampleShard(db, 0, 0)
+	sample, _, err = SampleShard(db, 0)
 	garbage, bad := GarbageOf(db, 0, uint64(countUsers(t, db)))
 	mustDo(t, err, bad)
 	buckets, due := shard.ReclaimSampled(garbage, sample, 24)
@@ -156,7 +156,7 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 	after := TablesOf(db, 0)
 
 	kept := slices.DeleteFunc(before.Names, func(name string) bool { return !slices.Contains(after.Names, name) })
-	if sample, err = SampleShard(db, 0, 0); err != nil || len(sample.Hollow) > 0 || len(kept) < len(after.Names)/2 {
+	if sample, _, err = SampleShard(db, 0); err != nil || len(sample.Hollow) > 0 || len(kept) < len(after.Names)/2 {
 		t.Errorf("%d of %d files were kept, want at least half; sample %+v, error %v", len(kept), len(after.Names), sample, err)
 	}
 }
@@ -171,7 +171,7 @@ func TestASampleIsNotMisledByTheFirstIDs(t *testing.T) {
 	}
 	deleteUsers(t, db, 0, garbageUsers, 100)
 
-	sample, err := SampleShard(db, 0, 0)
+	sample, _, err := SampleShard(db, 0)
 	garbage, bad := GarbageOf(db, 0, uint64(countUsers(t, db)))
 	mustDo(t, err, bad)
 

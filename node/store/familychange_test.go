@@ -95,7 +95,7 @@ func TestReadersSurviveDrops(t *testing.T) {
 
 			scan := OpenScan(db, 0)
 			_, getErr := GetUser(db, 0, garbageKey(1))
-			_, sampleErr := SampleShard(db, 0, 0)
+			_, _, sampleErr := SampleShard(db, 0)
 			_, scanErr := GetFrom(scan, garbageKey(1))
 			CachedUser(db, 0, garbageKey(1))
 			Compact(db, 0, shard.AllBuckets())
@@ -126,7 +126,7 @@ func TestShardWithoutAFamilyReadsAsEmpty(t *testing.T) {
 	stamp, stampErr := SnapshotTime(db, 0)
 	erased, eraseErr := EraseWindow(db, 0, 1)
 	garbage, garbageErr := GarbageOf(db, 0, 0)
-	sample, sampleErr := SampleShard(db, 0, 0)
+	sample, _, sampleErr := SampleShard(db, 0)
 	Compact(db, 0, shard.AllBuckets())
 	mustDo(t, getErr, scanErr, stampErr, eraseErr, garbageErr, sampleErr, FlushShard(db, 0))
 
@@ -198,8 +198,8 @@ func TestRetargetEqualsSerializingAgain(t *testing.T) {
 			WindowPart(0, family, someEntries()[0].LSN, EncodeWindow(someEntries(), 1)),
 			SnapshotEndPart(0, family, &replica.Effect{LSN: 3}, Buckets{}, EncodeWindow(nil, 1)),
 			WithIndexChanges(Part{}, family, changes),
-			WithProgress(Part{}, family, index.Progress{1, 2}),
-			WithoutIndexes(Part{}, family, shard.IndexSet(1<<shard.EmailIndex|1<<shard.GroupIndex)),
+			WithProgress(Part{}, family, &index.Built{Progress: index.Progress{1, 2}}),
+			WithoutIndexes(Part{}, family, index.Bit(shard.EmailIndex)|index.Bit(shard.GroupIndex)),
 			{Wiped: true},
 		}
 	}

@@ -110,7 +110,7 @@ func TestGoldenBytes(t *testing.T) {
 func TestHeadersOfOtherVersionsAreRejected(t *testing.T) {
 	part := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil, nil}, someEntries(), false, 1234)
 	_, n := binary.Uvarint(part.Bytes[1:])
-	for _, version := range []byte{0, partHeaderVersion - 1, indexedHeaderVersion + 1, 255} {
+	for _, version := range []byte{0, partHeaderVersion - 1, replacedHeaderVersion + 1, 255} {
 		part.Bytes[1+n] = version
 		if _, err := ReadBatch(JoinParts(nil, []Part{part}), nil); !errors.Is(err, ErrBatch) ||
 			!strings.Contains(err.Error(), "expected version 3") {

@@ -140,7 +140,7 @@ func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 	}
 
 	// A directory of another format is rejected unchanged.
-	for format, says := range map[int]string{Format - 1: "no longer reads", OverlapFormat + 1: "too old to read"} {
+	for format, says := range map[int]string{Format - 1: "no longer reads", NewestFormat + 1: "too old to read"} {
 		other := first
 		other.Format = format
 		value, err := json.Marshal(other)

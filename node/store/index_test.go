@@ -8,9 +8,16 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/shard/search"
 )
 
-var complete = index.Progress{index.Complete, index.Complete}
+// lastSlot has the highest prefix of all index records.
+const lastSlot = index.Slots - 1
+
+var complete = index.Built{
+	Progress: index.Progress{index.Complete, index.Complete, index.Complete, lastSlot: index.Complete},
+	Fields:   index.Fields{shard.NumIndexes: "name", lastSlot: "attributes.tags"},
+}
 
 func openIndexed(t *testing.T) DB {
 	t.Helper()
@@ -37,27 +44,28 @@ func writeParts(t *testing.T, db DB, parts ...Part) {
 func indexedUsers(db DB, first, n int) ([]shard.Record, Part) {
 	var users []shard.Record
 	for i := first; i < first+n; i++ {
-		users = append(users, shard.Record{ID: fmt.Sprint("u", i), Email: fmt.Sprint(i, "@example.org"), Group: int64(i%3 - 1)})
+		users = append(users, shard.Record{ID: fmt.Sprint("u", i), Email: fmt.Sprint(i, "@example.org"), Group: int64(i%3 - 1),
+			Attributes: `{"tags":["a","b"]}`})
 	}
 
 	family := FamilyID(db, 0)
 	part := RecordsPart(Copy{Layout: testLayout, Family: family, Counts: &Buckets{}}, users)
-	part = WithIndexChanges(part, family, index.Derive(complete, testLayout, users, nil))
+	part = WithIndexChanges(part, family, index.Derive(&complete, testLayout, users, nil))
 
-	return users, WithProgress(part, family, complete)
+	return users, WithProgress(part, family, &complete)
 }
 
-func checkIndexes(t *testing.T, db DB, users []shard.Record) shard.IndexSet {
+func checkIndexes(t *testing.T, db DB, users []shard.Record) index.Set {
 	t.Helper()
 	scan := OpenScan(db, 0)
 	defer CloseScan(scan)
 
 	check, err := NewIndexCheck(scan)
-	Expect(&check, index.Derive(check.Progress, testLayout, users, nil))
+	Expect(&check, index.Derive(&check.Built, testLayout, users, nil))
 	for err == nil && !check.Done {
 		_, err = ReadIndexes(scan, &check, 7)
 	}
-	if err != nil || check.Progress != complete {
+	if err != nil || check.Built != complete {
 		t.Fatalf("got the progress %v and the error %v", check.Progress, err)
 	}
 
@@ -100,7 +108,8 @@ func TestGroupCountsAddUpAcrossFilesAndEndWithAWipe(t *testing.T) {
 		t.Errorf("got the counts %v, want [18 20 0]", got)
 	}
 
-	for name, deletion := range map[string]Part{"wipe": WipePart(0, family), "clear": WithoutIndexes(Part{}, family, 3)} {
+	cleared := WithoutIndexes(Part{}, family, index.Load(complete).Ready)
+	for name, deletion := range map[string]Part{"wipe": WipePart(0, family), "clear": cleared} {
 		writeParts(t, db, deletion, first)
 		for _, when := range []string{"before", "after"} {
 			if got, wrong := countGroup(t, db, -1), checkIndexes(t, db, users); got != 10 || wrong != 0 {
@@ -123,13 +132,15 @@ func TestACheckFindsEachKindOfWrongRecord(t *testing.T) {
 		"a missing member":    {Index: shard.GroupIndex, Remove: true, Row: u0},
 		"an old group":        {Index: shard.GroupIndex, Row: other},
 		"a count added twice": {Index: shard.GroupIndex, Row: u0},
+		"a missing element":   {Index: lastSlot, Remove: true, Row: u0, Values: search.IndexValues("", `["b"]`)},
+		"an old name":         {Index: shard.NumIndexes, Row: u0, Values: search.IndexValues("name", `"old"`)},
 	} {
 		db := openIndexed(t)
 		users, part := indexedUsers(db, 0, 30)
 		writeParts(t, db, WithIndexChanges(part, FamilyID(db, 0), []index.Change{c}))
 
-		if got := checkIndexes(t, db, users); got != shard.IndexBit(c.Index) {
-			t.Errorf("%s: got the wrong indexes %b, want %b", name, got, shard.IndexBit(c.Index))
+		if got := checkIndexes(t, db, users); got != index.Bit(c.Index) {
+			t.Errorf("%s: got the wrong indexes %b, want %b", name, got, index.Bit(c.Index))
 		}
 	}
 }
@@ -175,16 +186,18 @@ func TestAProbeForAnAbsentEmailReadsNoBlock(t *testing.T) {
 	}
 }
 
-func TestTheWALKeepsBeforeAndIndexRecords(t *testing.T) {
+func TestTheWALKeepsOldValuesAndIndexRecords(t *testing.T) {
 	db := openIndexed(t)
 	entries := someEntries()
 	entries[1].Before = shard.Before{Known: true, EmailHash: shard.EmailHash(entries[0].Email), Group: -5}
 	entries[3].Before = shard.Before{Known: true, Group: 1 << 60}
+	entries[1].Replaced = `{"name":["Ada"],"attributes.tags":[]}`
+	entries[3].Replaced = `{"name":["Ada L."],"attributes.tags":[null]}`
 
 	family := FamilyID(db, 0)
 	_, changes := index.Maintain(index.Load(complete), testLayout, entries, nil)
 	part := EntriesPart(Copy{Layout: testLayout, Family: family, Counts: &Buckets{}}, entries, true, 1)
-	batch := JoinParts(nil, []Part{WithProgress(WithIndexChanges(part, family, changes), family, complete)})
+	batch := JoinParts(nil, []Part{WithProgress(WithIndexChanges(part, family, changes), family, &complete)})
 
 	logged, err := ReadBatch(batch, nil)
 	if err != nil || len(logged) != 1 || !reflect.DeepEqual(logged[0].Entries, entries) {
@@ -195,15 +208,17 @@ func TestTheWALKeepsBeforeAndIndexRecords(t *testing.T) {
 	if err == nil {
 		err = WriteBatch(db, replayed)
 	}
-	if wrong := checkIndexes(t, db, []shard.Record{{ID: entries[2].ID, Email: "x"}}); err != nil || wrong != 0 {
+	if wrong := checkIndexes(t, db, []shard.Record{shard.RecordOf(&entries[2])}); err != nil || wrong != 0 {
 		t.Errorf("after a replay: got the wrong indexes %b and the error %v", wrong, err)
 	}
 }
 
-func TestASuffixKeepsBefore(t *testing.T) {
+func TestASuffixKeepsOldValues(t *testing.T) {
 	db := openIndexed(t)
 	entries := someEntries()
 	entries[1].Before = shard.Before{Known: true, EmailHash: 1 << 31, Group: -5}
+	entries[2].Before, entries[2].Replaced = entries[1].Before, `{"name":[]}`
+	entries[3].Replaced = `{"name":["Ada L."]}`
 	suffix := shard.Suffix{Named: 3, Base: 6, End: 10, History: []shard.Position{{Epoch: 3, LSN: 1}}}
 	writeParts(t, db, SuffixPart(0, FamilyID(db, 0), &shard.Suffix{}, &replica.Effect{Suffix: &suffix, Entries: entries}))
 

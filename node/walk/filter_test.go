@@ -21,7 +21,7 @@ func TestTheLimitOnDuplicatesIncludesUnappliedWrites(t *testing.T) {
 		users = append(users, shard.Record{ID: id, Email: "same"})
 	}
 	stored := nodetest.EmptyCopy(db, 2)
-	records := index.Derive(index.Progress{index.Complete}, nodetest.Layout, users, nil)
+	records := index.Derive(&index.Built{Progress: index.Progress{index.Complete}}, nodetest.Layout, users, nil)
 	part := store.WithIndexChanges(store.RecordsPart(stored, users), stored.Family, records)
 	if err := store.WriteBatch(db, store.JoinParts(nil, []store.Part{part})); err != nil {
 		t.Fatal(err)

@@ -1,0 +1,140 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"tandem/shard"
+	"tandem/shard/index"
+	"tandem/shard/search"
+)
+
+func TestProgressIsStored(t *testing.T) {
+	encode := func(built index.Built) []byte {
+		_, values := splitRecords(t, WithProgress(Part{}, 1, &built).Bytes)
+		return values[0]
+	}
+
+	released := index.Built{Progress: index.Progress{index.Complete, index.Stale}}
+	if got := string(encode(released)); got != "\x80\x04\x01" {
+		t.Errorf("without field indexes: got % x, want the two varints of format 6", got)
+	}
+	for _, want := range []index.Built{{}, released, complete} {
+		if got := DecodeProgress(encode(want)); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	}
+
+	value := encode(complete)
+	golden(t, "meta-indexes", value)
+
+	for name, malformed := range map[string]string{
+		"a cut name":       string(value[:len(value)-1]),
+		"no name":          "\x00\x00\x02",
+		"too many buckets": "\x00\x00\x82\x04\x01a",
+	} {
+		if got := DecodeProgress([]byte(malformed)); index.Rejected(index.Load(got)) != 1<<index.Slots-1 {
+			t.Errorf("%s: got %+v, want every index stale", name, got)
+		}
+	}
+}
+
+func TestAHeaderWithReplacedValuesMustBeWhole(t *testing.T) {
+	entries := someEntries()
+	entries[3].Replaced = `{"name":["Ada L."]}`
+	keys, _ := splitRecords(t, EntriesPart(Copy{Layout: testLayout, Counts: &Buckets{}}, entries, true, 1234).Bytes)
+	header := keys[0]
+	golden(t, "replaced-header", header)
+
+	beforeLast := header[:len(header)-len(entries[3].Replaced)-1]
+	malformed := [][]byte{
+		slices.Concat(header, []byte{0}),
+		slices.Concat([]byte{indexedHeaderVersion}, header[1:]),
+		slices.Concat(beforeLast, []byte{0x80}),                             // an unfinished length
+		slices.Concat(beforeLast, bytes.Repeat([]byte{0xff}, 9), []byte{1}), // the largest length
+		slices.Concat(beforeLast, bytes.Repeat([]byte{0xff}, 11)),           // one that overflows
+	}
+	for size := range len(header) {
+		malformed = append(malformed, header[:size])
+	}
+
+	for _, bad := range malformed {
+		batch := JoinParts(nil, []Part{{Bytes: appendBytes([]byte{tagLogData}, bad)}})
+		if _, err := ReadBatch(batch, nil); !errors.Is(err, ErrBatch) {
+			t.Errorf("a header of %d bytes that ends in % x: got %v, want ErrBatch", len(bad), bad[max(0, len(bad)-4):], err)
+		}
+	}
+}
+
+// Scan hides cleared records by comparing two iterators, which must work in both directions.
+func TestAnIndexIsWalkedInBothDirections(t *testing.T) {
+	db := openIndexed(t)
+	family := FamilyID(db, 0)
+	valueOf := func(n int) string { return search.IndexValues("", fmt.Sprint(n))[0] }
+	records := func(slot shard.Index, remove bool, numbers ...int) Part {
+		var changes []index.Change
+		for _, n := range numbers {
+			changes = append(changes, index.Change{Index: slot, Remove: remove, Row: index.Row{ID: fmt.Sprint("u", n)},
+				Values: []string{valueOf(n)}})
+		}
+		return WithIndexChanges(Part{}, family, changes)
+	}
+
+	const slot = shard.NumIndexes + 1
+	check := func(when string, r search.Range, want ...string) {
+		t.Helper()
+		scan := OpenScan(db, 0)
+		defer CloseScan(scan)
+
+		for backward, start := range map[bool]string{false: r.From, true: r.To} {
+			var got []string
+			w := WalkIndex(scan, slot, start, backward)
+			for Advance(&w) {
+				record, inIndex := IndexRecord(w.Key, slot)
+				if !inIndex || string(record) < r.From || string(record) >= r.To {
+					break
+				}
+				id, _ := shard.KeyID(append([]byte{shard.UserPrefix}, record[search.IndexValueLen(record):]...))
+				got = append(got, id)
+			}
+			if backward {
+				slices.Reverse(got)
+			}
+			if w.Err != nil || !slices.Equal(got, want) {
+				t.Errorf("%s, backward %v: got %v and the error %v, want %v", when, backward, got, w.Err, want)
+			}
+		}
+	}
+	flush := func() {
+		if err := FlushShard(db, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all, middle := search.Range{To: "\xff"}, search.Range{From: valueOf(3), To: valueOf(7)}
+
+	writeParts(t, db, records(slot, false, 1, 2, 3, 4, 5, 6, 7, 8, 9), records(slot-1, false, 5))
+	flush()
+	writeParts(t, db, records(slot, true, 4))
+	check("after a delete", middle, "u3", "u5", "u6")
+
+	writeParts(t, db, WithoutIndexes(Part{}, family, index.Bit(slot)))
+	check("cleared", all)
+
+	writeParts(t, db, records(slot, false, 2, 5, 8))
+	for _, step := range []struct {
+		name string
+		take func()
+	}{
+		{"rebuilt", func() {}},
+		{"beside a later index", func() { writeParts(t, db, records(slot+1, false, 5)) }},
+		{"flushed", flush},
+		{"compacted", func() { Compact(db, 0, shard.AllBuckets()) }},
+	} {
+		step.take()
+		check(step.name, all, "u2", "u5", "u8")
+		check(step.name, middle, "u5")
+	}
+}
