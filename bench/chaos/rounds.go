@@ -85,6 +85,9 @@ func runTrials(ctx context.Context, c Command, trials []fault.Trial, upgrade *up
 		if due := dueCheck(upgrade, own, round, users); due != nil {
 			err = due(ctx, own, upgrade)
 		}
+		if err == nil {
+			err = checkFieldIndex(ctx, own, upgrade, round, users)
+		}
 		if err != nil {
 			total.Stopped = ctx.Err() != nil
 			if !total.Stopped {
