@@ -130,20 +130,41 @@ func NewHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
 }
 
-// maxLingerBytes limits how much of an unread body is discarded. It is the largest body allowed.
-const maxLingerBytes = api.MaxBatchBytes
-
-// Linger is middleware that drains the unread body of a request with "Connection: close". Otherwise net/http would
-// close the connection immediately, body data that arrived later would cause a TCP reset, and the client could lose the
-// response (RFC 9112, section 9.6). On persistent connections net/http drains the body itself.
+// Linger is middleware that discards the unread body of a connection's last request. Otherwise net/http would close the
+// connection immediately, body data that arrived later would cause a TCP reset, and the client could lose the response
+// (RFC 9112, section 9.6). Many clients do not even read before they have sent everything. On persistent connections
+// net/http drains the body itself, and HTTP/2 ends only the stream.
 func Linger(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		began := time.Now()
 		handler.ServeHTTP(w, r)
-		if r.Close && r.ContentLength != 0 && r.Header.Get("Expect") == "" {
-			_ = http.NewResponseController(w).Flush() // fails only if the client is gone
-			_, _ = io.CopyN(io.Discard, r.Body, maxLingerBytes)
+
+		isLast := r.Close || IsLast(w.Header())
+		if isLast && r.ContentLength != 0 && r.ProtoMajor == 1 {
+			control := http.NewResponseController(w)
+			_ = control.Flush() // fails only if the client is gone
+			discard(r.Body, control, began)
 		}
 	})
+}
+
+// The limits of discard, besides readTimeout.
+const (
+	maxLingerBytes = 16 * api.MaxBatchBytes
+	maxLingerPause = time.Second
+)
+
+// discard reads the rest of a request that has had its response, for as long as the client keeps sending.
+func discard(rest io.Reader, conn interface{ SetReadDeadline(time.Time) error }, began time.Time) {
+	buffer := make([]byte, 16<<10)
+	for read := 0; read < maxLingerBytes; {
+		_ = conn.SetReadDeadline(time.Now().Add(min(maxLingerPause, readTimeout-time.Since(began))))
+		n, err := rest.Read(buffer)
+		if err != nil {
+			return
+		}
+		read += n
+	}
 }
 
 // maxHeaderBytes limits a request's headers; net/http allows 4 KiB more than this.

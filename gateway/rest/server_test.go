@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"tandem/gateway/api"
 	"tandem/gateway/front"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
@@ -274,6 +275,32 @@ func TestUnreadBodyDoesNotDelayResponse(t *testing.T) {
 		all := talk(t, address, "PUT /api/user HTTP/1.1\r\nHost: x\r\n"+more+"\r\n", "PUT")
 		if len(all) != 1 || all[0].Status/100 != 4 || all[0].Header.Get("Connection") != "close" {
 			t.Errorf("%s: %+v", more, all)
+		}
+	}
+}
+
+// TestARefusalReachesAClientThatIsStillSending sends more than the sockets buffer, and reads only afterwards.
+func TestARefusalReachesAClientThatIsStillSending(t *testing.T) {
+	t.Parallel()
+	address := newRig(t, ample, ample/2).serveAsMain(ample)
+	const batch = "POST /api/user/batch HTTP/1.1\r\nHost: x\r\n"
+	body := strings.Repeat("x", 3*api.MaxBatchBytes)
+	length := fmt.Sprintf("Content-Length: %d\r\n\r\n", len(body))
+	chunk := fmt.Sprintf("Transfer-Encoding: chunked\r\n\r\n%x\r\n", len(body))
+
+	for head, want := range map[string]int{
+		batch + length:                                    413,
+		batch + chunk:                                     413,
+		batch + "Connection: close\r\n" + length:          413,
+		batch + "Expect: 100-continue\r\n" + length:       413,
+		batch + "Content-Type: text/plain\r\n" + length:   415,
+		batch + "Expect: more\r\n" + length:               417,
+		batch + "X: ":                                     431,
+		"POST /api/user HTTP/1.1\r\nHost: x\r\n" + length: 413,
+		"POST /nowhere HTTP/1.1\r\nHost: x\r\n" + length:  404,
+	} {
+		if all := talk(t, address, head+body, "POST"); len(all) != 1 || all[0].Status != want {
+			t.Errorf("%q: got %+v, want %d", head, all, want)
 		}
 	}
 }
