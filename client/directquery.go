@@ -32,31 +32,40 @@ func (t directTransport) query(ctx context.Context, values url.Values, count boo
 	caller := router.Caller{Began: host.Clock(), Timeout: router.ListDeadline, Round: router.Budget,
 		ScanTimeout: httpapi.ScanTimeout(ctx)}
 	var job router.Job
-	for again := true; again; again = awaitQueryRetry(ctx, t.life, job.Err, caller.Began+int64(r.Config.Deadline)) {
-		job = router.NewJob(&q, caller)
-		job.Cancel = ctx.Done()
+	for next := &q; next != nil; {
+		j := router.NewJob(next, caller)
+		j.Cancel = ctx.Done()
 
 		var held wavePool // the pool that wave is from
 		var wave *router.Wave
-		for router.Advance(r, &job) {
-			switch job.Step {
+		for router.Advance(r, &j) {
+			switch j.Step {
 			case router.StepAdmit:
-				if pool := poolFor(&t, job.Cost); pool != held {
+				if pool := poolFor(&t, j.Cost); pool != held {
 					giveBack(held, wave)
 					held = pool
-					wave, job.Err = take(ctx, t.life, pool)
+					wave, j.Err = take(ctx, t.life, pool)
 				}
-				if job.Err != nil {
-					return Page{}, 0, job.Err
+				if j.Err != nil {
+					return Page{}, 0, j.Err
 				}
 				continue
 			case router.StepLookup:
-				wave = router.LookupWave(r, wave, &job)
+				wave = router.LookupWave(r, wave, &j)
 				router.Do(r, wave, caller.Began)
 			}
-			job.Err = job.Read(r, &job)
+			j.Err = j.Read(r, &j)
 		}
 		giveBack(held, wave) // before any pause, which other queries must not wait for
+
+		if next == &q {
+			job = j
+		}
+		if j.Err == nil {
+			next = api.CheckArrays(&q, r.Views.Load().Constraints.List, j.Result.Users, j.Result.Total)
+		} else if !awaitQueryRetry(ctx, t.life, j.Err, caller.Began+int64(r.Config.Deadline)) {
+			break
+		}
 	}
 
 	// Only now is the list of private attributes as recent as the users (rule R86).

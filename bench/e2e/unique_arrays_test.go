@@ -30,6 +30,7 @@ func TestElementsAreUniqueAndLookedUp(t *testing.T) {
 	for path, want := range scans {
 		c.expectBody(200, want, "GET", path, "")
 	}
+	c.expectBody(400, "holds an array", "GET", "/api/user/count?strict=true&filter=attributes.logins=%22g:2%22", "")
 	c.expectTandem(create+" --ignore-case", 5, "has the constraint attributes.logins+each")
 
 	c.expectBody(409, `"field":"attributes.logins.1"`, "PUT", "/api/user", userWithLogins("c", `["7","g:2"]`))

@@ -35,6 +35,8 @@ type ListQuery struct {
 	Warning    FieldError    // see WarningHeader; there is none if Detail is empty
 	strict     bool          // a warning is an error
 	nearMisses []search.Term // for CheckPage
+	branches   []branch      // for CheckArrays
+	isProbed   bool          // likewise
 
 	parameters url.Values
 	loose      []string // see DecodeQuery
@@ -78,7 +80,7 @@ func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []Fiel
 			q.Search.Terms = append(q.Search.Terms, resolveJumps(branches)...)
 			q.Empty = append(q.Empty, emptyFields(branches)...)
 			q.Warning, q.Position = filterWarning(branches, text)
-			q.nearMisses = nearMisses(branches)
+			q.branches, q.nearMisses = branches, nearMisses(branches)
 		} else {
 			q.Position = utf8.RuneCountInString(text[:f.offset]) + 1
 			bad = append(bad, FieldError{"filter", fmt.Sprintf("at character %d: expected %s", q.Position, f.expected)})

@@ -190,7 +190,7 @@ const MissedExclusion = "an excluded value is compared as a whole and with its t
 // CheckPage sets the warning that only a query's users can show. If the query is strict, it returns that as an error.
 func CheckPage(q *ListQuery, users []wire.Record) []FieldError {
 	if q.nearMisses == nil || q.Warning.Detail != "" {
-		return nil
+		return strictErrors(q)
 	}
 
 	matcher := search.NewMatcher(&search.Query{Terms: q.nearMisses})

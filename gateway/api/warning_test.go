@@ -2,9 +2,11 @@ package api
 
 import (
 	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -79,6 +81,33 @@ func TestAPageShowsAnExclusionThatMisses(t *testing.T) {
 		q, _ := parseStrictly("filter", filter)
 		if bad := CheckPage(&q, []wire.Record{{}, wire.Record(zoe)}); len(bad) != want {
 			t.Errorf("%s: got %v, want %d errors", filter, bad, want)
+		}
+	}
+}
+
+func TestAFilterThatMissesAUniqueArrayWarns(t *testing.T) {
+	constraints := []shard.Constraint{{Field: "attributes.logins" + shard.Each}, {Field: "attributes.login"}}
+	for _, c := range []struct {
+		filter string
+		found  uint64
+		warns  bool
+	}{
+		{`L="g:1"`, 0, true}, {`L="g:1"`, 1, false}, {`starts_with(L,"g:")`, 1, true}, {`NOT ends_with(L,"1")`, 1, true},
+		{`group=1 L>="g"`, 0, true}, {`L:"g:*"`, 0, true}, {`L:"g:\u002a"`, 0, false}, {`L:"g:1"`, 0, false},
+		{`L:*`, 0, false}, {`L!="g:1"`, 1, false}, {`attributes.login="g:1"`, 0, false},
+	} {
+		filter := strings.ReplaceAll(c.filter, "L", "attributes.logins")
+		for _, strict := range []bool{false, true} {
+			q, _ := ParseListQuery(url.Values{"filter": {filter}, "strict": {strconv.FormatBool(strict)}})
+			if CheckArrays(&q, constraints, nil, c.found) != nil {
+				t.Errorf("%s: the constraints make a probe needless", filter)
+			}
+			if warns := strings.HasPrefix(q.Warning.Detail, MissedArray); warns != c.warns {
+				t.Errorf("%s with %d users: got the warning %q", filter, c.found, q.Warning.Detail)
+			}
+			if bad := CheckPage(&q, nil); (bad != nil) != (strict && c.warns) {
+				t.Errorf("%s with %d users and strict=%t: got %v", filter, c.found, strict, bad)
+			}
 		}
 	}
 }

@@ -57,15 +57,23 @@ func queryUsers(service *Service, c *call) response {
 	job, stop := startJob(service, c, &q)
 	defer releaseSlot(c)
 	defer stop()
-	for router.Advance(service.Router, &job) {
-		switch job.Step {
-		case router.StepAdmit:
-			job.Err = admitQuery(service, c, &job)
-			continue
-		case router.StepLookup:
-			router.Do(service.Router, lookupWave(service, c, &job), c.start)
+	for j := &job; j != nil; {
+		for router.Advance(service.Router, j) {
+			switch j.Step {
+			case router.StepAdmit:
+				j.Err = admitQuery(service, c, j)
+				continue
+			case router.StepLookup:
+				router.Do(service.Router, lookupWave(service, c, j), c.start)
+			}
+			j.Err = j.Read(service.Router, j)
 		}
-		job.Err = job.Read(service.Router, &job)
+
+		var probe *api.ListQuery
+		if j.Err == nil {
+			probe = api.CheckArrays(&q, service.Router.Views.Load().Constraints.List, j.Result.Users, j.Result.Total)
+		}
+		j = probeJob(service, c, probe, j.Cancel)
 	}
 	c.phases = job.Result.Phases
 
@@ -109,15 +117,33 @@ func invalidQuery(bad []api.FieldError, position int) response {
 
 // startJob returns the job for a query. Until stop is called, a scan is canceled if its client leaves.
 func startJob(service *Service, c *call, q *api.ListQuery) (job router.Job, stop func()) {
-	timeout := service.Config.Deadline + time.Duration(patienceOf(service.Config.ListPatience, c))
-	job = router.NewJob(q, router.Caller{Began: c.start, Timeout: timeout, Round: service.Config.Deadline,
-		ScanTimeout: service.Config.ScanDeadline, NoLookup: c.req.Header.Get(api.NoLookupHeader) != ""})
+	job = router.NewJob(q, callerOf(service, c))
 	if !job.MayScanAll {
 		return job, func() {}
 	}
 	job.Cancel, stop = front.Prolong(c.writer, c.req, service.Config.ScanDeadline)
 
 	return job, stop
+}
+
+// probeJob returns the job for a probe of api.CheckArrays, or nil without one.
+func probeJob(service *Service, c *call, probe *api.ListQuery, cancel <-chan struct{}) *router.Job {
+	if probe == nil {
+		return nil
+	}
+
+	releaseSlot(c) // the probe is admitted anew, and the query's own page is empty
+	job := router.NewJob(probe, callerOf(service, c))
+	job.Cancel = cancel
+
+	return &job
+}
+
+func callerOf(service *Service, c *call) router.Caller {
+	timeout := service.Config.Deadline + time.Duration(patienceOf(service.Config.ListPatience, c))
+
+	return router.Caller{Began: c.start, Timeout: timeout, Round: service.Config.Deadline,
+		ScanTimeout: service.Config.ScanDeadline, NoLookup: c.req.Header.Get(api.NoLookupHeader) != ""}
 }
 
 // lookupWave returns the wave for a job's lookups. The connection reuses it, unless it would keep a page of users.
@@ -154,6 +180,7 @@ func queryResponse(service *Service, c *call, q *api.ListQuery, job *router.Job,
 	case q.Search.Count:
 		resp.body = append(strconv.AppendUint([]byte(`{"count":`), result.Total, 10), "}\n"...)
 		resp.unique = uniqueFields(service)
+		resp.indexed = api.FormatUniqueFields(service.Router.Views.Load().Indexed.Names)
 	default:
 		resp.body = page
 		if c.private && service.Audit != nil {
