@@ -64,6 +64,9 @@ type transport interface {
 	// do runs a write other than a replace, or a get, which is an Op without a kind. It returns op.err if that is set.
 	do(ctx context.Context, op Op) (User, error)
 
+	// getAll returns the users that exist among up to api.MaxIDs valid ids, in their order.
+	getAll(ctx context.Context, ids []string) ([]User, error)
+
 	// writeAll runs valid writes concurrently, and stores their results. No two of them have the same user.
 	writeAll(ctx context.Context, ops []Op, results []Result)
 

@@ -201,6 +201,38 @@ func (t directTransport) do(ctx context.Context, op Op) (user User, err error) {
 	return user, err
 }
 
+func (t directTransport) getAll(ctx context.Context, ids []string) (users []User, err error) {
+	began := host.Clock()
+	w, err := take(ctx, t.life, t.heavy)
+	if err != nil {
+		return nil, err
+	}
+
+	w = router.NextWave(w, len(ids))
+	defer giveBack(t.heavy, w)
+	w.Cancel = ctx.Done()
+	r := t.router.Load()
+	for i, id := range ids {
+		setOperation(&w.Operations[i], r.Layout, &Op{record: wire.Record{ID: id}}, t.private)
+	}
+	router.Do(r, w, began)
+
+	for i, id := range ids {
+		outcome := &w.Operations[i].Outcome
+		if err := errorOf(ctx, &Op{record: wire.Record{ID: id}}, outcome); errors.Is(err, ErrNotFound) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+
+		user := userFromRecord(&outcome.Message.Record, api.Include{TagSuffix: outcome.TagSuffix, Hidden: hiddenBy(&t, r)})
+		user.ID = id
+		users = append(users, user)
+	}
+
+	return users, nil
+}
+
 func (t directTransport) writeAll(ctx context.Context, ops []Op, results []Result) {
 	pool := t.light
 	if len(ops) > 1 || isLarge(&ops[0]) {

@@ -30,7 +30,8 @@ func (c Client) Modify(ctx context.Context, id string, change func(User) (Patch,
 		if err != nil {
 			return User{}, err
 		}
-		if patch.Name == nil && patch.Email == nil && patch.Group == nil && len(patch.Attributes) == 0 {
+		keepsAttributes := len(patch.Attributes) == 0 && len(patch.AttributeMap) == 0
+		if patch.Name == nil && patch.Email == nil && patch.Group == nil && keepsAttributes {
 			return user, nil
 		}
 

@@ -3,6 +3,9 @@ package client
 import (
 	"encoding/json"
 
+	jsonv2 "github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
+	jsonv1 "github.com/go-json-experiment/json/v1"
 	"github.com/google/uuid"
 
 	"tandem/gateway/api"
@@ -17,7 +20,12 @@ type Patch struct {
 	Email *string
 	Group *int64
 
-	// Attributes is a JSON merge patch (RFC 7396). It sets the keys that it has, and removes those whose value is null.
+	// AttributeMap sets the keys that it has, and removes those whose value is nil. Nested maps are merged likewise.
+	// A nil or empty map changes nothing. Values are encoded as by encoding/json, but times in UTC.
+	AttributeMap map[string]any
+
+	// Attributes is the same as a JSON merge patch (RFC 7396); a patch takes only one of the two. The JSON null removes
+	// all attributes, and json.Marshal returns it for a nil map or pointer, so prefer AttributeMap.
 	Attributes json.RawMessage
 }
 
@@ -75,7 +83,23 @@ func OpUpdate(id string, patch Patch, condition ...Precondition) Op {
 		op.record.Group, op.fields = *patch.Group, op.fields|wire.HasGroup
 	}
 
-	return newOp(op, patch.Attributes, condition)
+	if len(patch.AttributeMap) == 0 {
+		return newOp(op, patch.Attributes, condition)
+	}
+
+	// A nested nil map must not become null either, which would remove its key.
+	merge, err := jsonv2.Marshal(patch.AttributeMap, jsonv1.DefaultOptionsV1(), api.TimesInUTC(),
+		jsonv2.FormatNilMapAsNull(false), jsontext.AllowInvalidUTF8(false), jsontext.EscapeForHTML(false))
+	switch {
+	case len(patch.Attributes) > 0:
+		op.err = invalid("expected either Patch.AttributeMap or Patch.Attributes")
+	case err != nil:
+		op.err = invalidFields(api.FieldError{Field: "attributes", Detail: err.Error()})
+	default:
+		return newOp(op, merge, condition)
+	}
+
+	return op
 }
 
 // OpReplace is [Client.Replace] for a batch.

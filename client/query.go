@@ -22,7 +22,7 @@ type Query struct {
 	Email string // the whole email, ignoring the case of A to Z
 	Group *int64
 
-	// Any of the following makes the query a search, for which the nodes scan all users.
+	// Any of the following makes the query a search, for which the nodes scan all users unless an index helps.
 
 	Text          string            // words of the name or the email, in any order and ignoring case and accents
 	Attributes    map[string]string // top-level attributes, by key: each has this text, or is an array with it
@@ -40,7 +40,8 @@ type Query struct {
 	Cursor  string   // Page.Next of an earlier page in the same order, instead of After
 
 	// Filter is a condition for a list or a count, such as `attributes.plan != ? AND created > ?`. It needs no index.
-	// Each ? stands for the next of Args: a string, a number, a boolean or a time. Never paste input into a filter.
+	// Each ? stands for the next of Args: a string, a number, a boolean or a time, which is bound in UTC. Never
+	// paste input into a filter.
 	Filter string
 	Args   []any
 
@@ -152,14 +153,14 @@ func (c Client) Count(ctx context.Context, q Query) (int, error) {
 	return n, publicError(ctx, c.life, err)
 }
 
-// GetByEmail returns the user with an email. It fails with [ErrNotFound] if there is none, and with [ErrNotUnique] if
-// there are several. Emails must be unique or indexed.
+// GetByEmail returns the user with an email. It fails with [ErrNotFound] if there is none or the email is empty, and
+// with [ErrNotUnique] if there are several. Emails must be unique or indexed.
 func (c Client) GetByEmail(ctx context.Context, email string) (User, error) {
 	return lookUp(ctx, c, "email", email, url.Values{})
 }
 
-// GetByAttribute is [Client.GetByEmail] for a top-level attribute. Unless the attribute is unique, the nodes scan all
-// users for it.
+// GetByAttribute is [Client.GetByEmail] for a top-level attribute. Unless the attribute is unique or indexed, the nodes
+// scan all users for it.
 func (c Client) GetByAttribute(ctx context.Context, key, value string) (User, error) {
 	if short, found := strings.CutPrefix(key, api.AttributePrefix); found {
 		return User{}, invalid("expected the attribute's key %q, found %q", short, key)
@@ -180,6 +181,11 @@ func (c Client) GetInGroup(ctx context.Context, group int64, field, value string
 
 // lookUp returns the only user of a query with a value in a field.
 func lookUp(ctx context.Context, c Client, field, value string, query url.Values) (User, error) {
+	missing := Error{Class: ErrNotFound, Detail: "no user has this " + field}
+	if field == "email" && value == "" { // a gateway refuses to look for it
+		return User{}, missing
+	}
+
 	query.Set(field, value)
 	query.Set("limit", "2")
 	query.Set("after", "")
@@ -197,7 +203,7 @@ func lookUp(ctx context.Context, c Client, field, value string, query url.Values
 		case page.Next != "":
 			query.Set("after", page.Next)
 		case len(found) == 0:
-			return User{}, Error{Class: ErrNotFound, Detail: "no user has this " + field}
+			return User{}, missing
 		default:
 			return found[0], nil
 		}

@@ -125,6 +125,12 @@ func (t restTransport) do(ctx context.Context, op Op) (User, error) {
 	return userFromJSON(user.User, user.Meta), err
 }
 
+func (t restTransport) getAll(ctx context.Context, ids []string) ([]User, error) {
+	page, _, err := t.query(ctx, url.Values{"id": ids}, wantPage)
+
+	return page.Users, err
+}
+
 func (t restTransport) writeAll(ctx context.Context, ops []Op, results []Result) {
 	call, release := untilClosed(ctx, t)
 	defer release()

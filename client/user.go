@@ -4,7 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
+
+	"tandem/gateway/api"
 )
 
 // User is a user's record. Name, Email and Attributes together may have 16 KiB.
@@ -27,6 +30,32 @@ func (c Client) Get(ctx context.Context, id string) (User, error) {
 	user, err := c.transport.do(ctx, opGet(id))
 
 	return user, publicError(ctx, c.life, err)
+}
+
+// GetMany returns the users with any number of ids, in their order and each once. It leaves out those that do not
+// exist. Each user is read as by [Client.Get], so the result is not a snapshot.
+func (c Client) GetMany(ctx context.Context, ids []string) ([]User, error) {
+	var distinct []string
+	seen := map[string]bool{}
+	for _, id := range ids {
+		if err := opGet(id).err; err != nil {
+			return nil, err
+		}
+		if !seen[id] {
+			seen[id], distinct = true, append(distinct, id)
+		}
+	}
+
+	var users []User
+	for part := range slices.Chunk(distinct, api.MaxIDs) {
+		found, err := c.transport.getAll(ctx, part)
+		if err != nil {
+			return nil, publicError(ctx, c.life, err)
+		}
+		users = append(users, found...)
+	}
+
+	return users, nil
 }
 
 // Create stores a new user and returns it, or fails with [ErrExists] or [ErrNotUnique]. An empty id is replaced by a

@@ -42,13 +42,22 @@ func TestClientGuide(t *testing.T) {
 	run(block("sh"))
 	succeed(t, os.WriteFile(filepath.Join(app, "main.go"), []byte(block("go")), 0o600))
 
+	// Each run of the program first declares everything, as the page shows.
+	c := startTest(t, 3)
+	declare := `package main; import ("fmt"; "time"; "tandem/client/httpapi")
+		func init() { if err := declare("` + c.plan.HTTP + `", ""); err != nil { panic(err) } }
+		` + regexp.MustCompile("(?s)(func declare.*?)```").FindStringSubmatch(page)[1]
+	succeed(t, os.WriteFile(filepath.Join(app, "declare.go"), []byte(declare), 0o600))
+
 	want := ""
-	for _, url := range startTest(t, 3).clientURLs() {
+	for _, url := range c.clientURLs() {
 		want += "Alan Turing\n"
 		if got := run("go run . " + url); got != want {
 			t.Errorf("%s: got %q, want %q", url, got, want)
 		}
 	}
+	c.expectTandem("index list", 0, "attributes.orgs", "verified")
+	c.expectTandem("private list", 0, "password")
 }
 
 func TestClientWithCertificates(t *testing.T) {

@@ -64,7 +64,8 @@ func TestClient(t *testing.T) {
 	t.Parallel()
 	cases := map[string]func(*testing.T, *client.Client){"life of a user": clientLifeOfAUser, "replace": clientReplaces,
 		"invalid input": clientRejectsInvalidInput, "batch": clientBatches, "queries": clientQueries,
-		"ended context": clientHonoursItsContext}
+		"ended context": clientHonoursItsContext, "many": clientGetsMany, "map": clientPatchesWithAMap,
+		"arrays": clientRefusesToMissArrays}
 
 	for _, transport := range []string{"rest", "direct"} {
 		t.Run(transport, func(t *testing.T) {
@@ -136,7 +137,9 @@ func clientRejectsInvalidInput(t *testing.T, c *client.Client) {
 	}
 	wantClass(t, errOf(c.Create(ctx, client.User{Attributes: []byte(`{} {}`)})), client.ErrInvalid, "attributes")
 	wantClass(t, errOf(c.Get(ctx, "")), client.ErrInvalid, "id")
-	wantClass(t, errOf(c.GetByEmail(ctx, "")), client.ErrInvalid, "email")
+	wantClass(t, errOf(c.GetByEmail(ctx, "")), client.ErrNotFound, "")
+	wantClass(t, errOf(c.GetInGroup(ctx, 1, "email", "")), client.ErrNotFound, "")
+	wantClass(t, errOf(c.GetMany(ctx, []string{"a", ""})), client.ErrInvalid, "id")
 	wantClass(t, errOf(idsOf(c.List(ctx, client.Query{PageSize: 1001}))), client.ErrInvalid, "limit")
 	wantClass(t, errOf(idsOf(c.Search(ctx, ""))), client.ErrInvalid, "q")
 	wantClass(t, errOf(c.Count(ctx, client.Query{Filter: "name=?"})), client.ErrInvalid, "filter")
@@ -229,6 +232,91 @@ func clientQueries(t *testing.T, c *client.Client) {
 	wantClass(t, errOf(c.GetByEmail(ctx, "q+0@example.org")), client.ErrNotUnique, "email")
 }
 
+func clientGetsMany(t *testing.T, c *client.Client) {
+	ctx := t.Context()
+	var ops []client.Op
+	var ids []string
+	for i := range 230 {
+		ids = append(ids, fmt.Sprintf("%0128d", i)) // the longest ids must fit into a request
+		if i%2 == 0 {
+			ops = append(ops, client.OpCreate(client.User{ID: ids[i], Attributes: []byte(`{"a":1}`)}))
+		}
+	}
+	succeed(t, errOf(c.Batch(ctx, ops...)))
+
+	users, err := c.GetMany(ctx, append(ids, ids[0]))
+	if err != nil || len(users) != len(ops) {
+		t.Fatalf("got %d users and %v, want %d", len(users), err, len(ops))
+	}
+	for i, user := range users {
+		if want, err := c.Get(ctx, ids[2*i]); !reflect.DeepEqual(user, want) {
+			t.Fatalf("got %+v, want %+v, %v", user, want, err)
+		}
+	}
+	if users, err := c.GetMany(ctx, nil); len(users) > 0 || err != nil {
+		t.Errorf("without ids: got %d users and %v", len(users), err)
+	}
+}
+
+func clientPatchesWithAMap(t *testing.T, c *client.Client) {
+	ctx, noon := t.Context(), time.Date(2026, 1, 31, 13, 0, 0, 0, time.FixedZone("", 3600))
+	user, err := c.Create(ctx, client.User{Attributes: []byte(`{"a":1,"b":{"x":1}}`)})
+	succeed(t, err)
+
+	const dated = `{"b":{"x":1},"ends":"2026-01-31T12:00:00Z"}`
+	for _, step := range []struct {
+		changes map[string]any
+		want    string
+	}{
+		{nil, `{"a":1,"b":{"x":1}}`},
+		{map[string]any{"a": nil, "b": map[string]any(nil), "ends": noon}, dated},
+	} {
+		patch := client.Patch{AttributeMap: step.changes}
+		modified, err := c.Modify(ctx, user.ID, func(client.User) (client.Patch, error) { return patch, nil })
+		if string(modified.Attributes) != step.want {
+			t.Errorf("Modify with %v: got %s and %v, want %s", step.changes, modified.Attributes, err, step.want)
+		}
+		if updated, err := c.Update(ctx, user.ID, patch); string(updated.Attributes) != step.want {
+			t.Errorf("Update with %v: got %s and %v, want %s", step.changes, updated.Attributes, err, step.want)
+		}
+	}
+
+	elsewhere := noon.In(time.FixedZone("", -5*3600))
+	for _, bound := range []any{elsewhere, &elsewhere} {
+		if n, err := c.Count(ctx, client.Query{Filter: "attributes.ends=?", Args: []any{bound}}); n != 1 {
+			t.Errorf("a %T in another zone finds %d users, %v", bound, n, err)
+		}
+	}
+
+	for _, bad := range []any{"\xff", make(chan int)} {
+		patch := client.Patch{AttributeMap: map[string]any{"a": bad}}
+		wantClass(t, errOf(c.Update(ctx, user.ID, patch)), client.ErrInvalid, "attributes")
+	}
+	both := client.Patch{AttributeMap: map[string]any{"a": 1}, Attributes: []byte(`{}`)}
+	wantClass(t, errOf(c.Update(ctx, user.ID, both)), client.ErrInvalid, "")
+
+	if cleared, err := c.Update(ctx, user.ID, client.Patch{Attributes: []byte("null")}); cleared.Attributes != nil {
+		t.Errorf("null leaves %s, %v", cleared.Attributes, err)
+	}
+}
+
+func clientRefusesToMissArrays(t *testing.T, c *client.Client) {
+	ctx := t.Context()
+	succeed(t, errOf(c.Create(ctx, client.User{Group: 31, Attributes: []byte(`{"teams":["red"],"keys":[{"n":1}]}`)})))
+
+	for filter, want := range map[string]error{`attributes.teams="red"`: client.ErrInvalid,
+		`group=31 attributes.keys.n=(2 OR 1)`: client.ErrInvalid, `attributes.teams="blue"`: nil,
+		`attributes.teams="red" group=32`: nil, `attributes.teams:"red"`: nil} {
+		q := client.Query{Filter: filter, Strict: true, OrderBy: "name"}
+		if _, err := c.Page(ctx, q); !errors.Is(err, want) {
+			t.Errorf("a page of %s: got %v, want %v", filter, err, want)
+		}
+		if _, err := c.Count(ctx, q); !errors.Is(err, want) {
+			t.Errorf("the count of %s: got %v, want %v", filter, err, want)
+		}
+	}
+}
+
 func clientHonoursItsContext(t *testing.T, c *client.Client) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -236,6 +324,7 @@ func clientHonoursItsContext(t *testing.T, c *client.Client) {
 	wantClass(t, errOf(c.Create(ctx, client.User{ID: "canceled"})), context.Canceled, "")
 	wantClass(t, errOf(c.Batch(ctx, client.OpCreate(client.User{ID: "canceled"}))), context.Canceled, "")
 	wantClass(t, errOf(c.Count(ctx, client.Query{})), context.Canceled, "")
+	wantClass(t, errOf(c.GetMany(ctx, []string{"a"})), context.Canceled, "")
 	wantClass(t, errOf(c.Get(t.Context(), "canceled")), client.ErrNotFound, "")
 }
 

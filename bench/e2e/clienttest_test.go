@@ -27,10 +27,27 @@ func TestClustersForApplications(t *testing.T) {
 	})
 
 	for range 2 {
-		c := clienttest.Start(t, clienttest.Options{Indexes: "email:unique"})
+		c := clienttest.Start(t, clienttest.Options{Indexes: "email:unique,attributes.org", Private: []string{"password"}})
 		clusters = append(clusters, c)
-		ada := client.User{Email: "ada@example.org"}
-		succeed(t, errOf(c.Client.Create(t.Context(), ada)))
+		ada := client.User{Email: "ada@example.org", Attributes: []byte(`{"password":"hash"}`)}
+		created, err := c.Client.Create(t.Context(), ada)
+		succeed(t, err)
+		for _, url := range []string{c.URL, c.DirectURL} {
+			reader, ids := connect(t, url, client.Options{}), []string{created.ID}
+			if got, err := reader.GetMany(t.Context(), ids); len(got) != 1 || got[0].Attributes != nil {
+				t.Errorf("%s: got %+v and %v, want no password", url, got, err)
+			}
+			if got, err := reader.WithPrivate().GetMany(t.Context(), ids); len(got) != 1 || got[0].Attributes == nil {
+				t.Errorf("%s: got %+v and %v, want the password", url, got, err)
+			}
+		}
+
+		sources := sourceCounter{}
+		counter := connect(t, c.URL, client.Options{Transport: sources})
+		succeed(t, errOf(counter.Count(t.Context(), client.Query{Filter: "attributes.org=1"})))
+		if sources["index"] != 1 {
+			t.Errorf("got the sources %v, want the index", sources)
+		}
 		wantClass(t, errOf(connect(t, c.DirectURL, client.Options{}).Create(t.Context(), ada)), client.ErrNotUnique, "email")
 	}
 }

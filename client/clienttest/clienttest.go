@@ -13,14 +13,19 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"tandem/client"
+	"tandem/client/httpapi"
 )
 
 // Options are the settings of a cluster. All are optional.
 type Options struct {
-	// Indexes lists indexes and unique fields, as in "group,email:unique". The default is "email".
+	// Indexes lists indexes and unique fields, as in "group,created,attributes.org,email:unique". The default is "email".
 	Indexes string
+
+	// Private lists the keys of the private attributes, such as "password".
+	Private []string
 
 	// Env has settings of the nodes and the gateway, such as "TANDEM_EVENT_RETENTION=forever". The test's own TANDEM_*
 	// variables are not passed on, because they describe another cluster.
@@ -81,6 +86,13 @@ func Start(t testing.TB, options Options) Cluster {
 	if json.NewDecoder(output).Decode(&ready) != nil {
 		stop()
 		check(fmt.Errorf("%s dev failed: %s", program, &messages))
+	}
+
+	admin, err := httpapi.New(httpapi.Flags{Gateway: ready.Gateway}, time.Minute)
+	check(err)
+	defer httpapi.Close(admin)
+	for _, key := range options.Private {
+		check(httpapi.SetPrivate(admin, key, true))
 	}
 
 	c, err := client.Connect(t.Context(), ready.Gateway, client.Options{})

@@ -5,11 +5,18 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/participle/v2/lexer"
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 )
+
+// TimesInUTC is the option with which a client encodes an application's values. In attributes, times compare as texts,
+// so they must not depend on the application's zone.
+func TimesInUTC() json.Options {
+	return json.WithMarshalers(json.MarshalFunc(func(t time.Time) ([]byte, error) { return t.UTC().MarshalJSON() }))
+}
 
 // BindFilter replaces each ? that stands for a value in a filter with the next argument.
 func BindFilter(filter string, args []any) (string, error) {
@@ -30,7 +37,7 @@ func BindFilter(filter string, args []any) (string, error) {
 			continue
 		}
 
-		value, err := json.Marshal(args[used-1])
+		value, err := json.Marshal(args[used-1], TimesInUTC())
 		if kind := jsontext.Value(value).Kind(); err != nil || kind == 'n' || kind == '[' || kind == '{' {
 			return "", fmt.Errorf("argument %d: expected a text in UTF-8, a finite number, a boolean or a time", used)
 		}
