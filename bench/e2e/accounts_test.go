@@ -75,8 +75,11 @@ func TestCommandsFilterSortAndSelect(t *testing.T) {
 
 func TestExampleAdministrationPage(t *testing.T) {
 	t.Parallel()
-	c := startTest(t, 3)
-	c.addAccounts(90)
+	c := startWithIndexes(t, "created,attributes.orgs")
+	c.addAccounts(60)
+	for _, id := range []string{"user-035", "user-036"} {
+		c.must(200, "PATCH", "/api/user/"+id, `{"attributes":{"orgs":{"acme":"member"}}}`)
+	}
 	c.must(201, "POST", "/api/user", `{"name":"No Plan","email":"","group":0}`)
 
 	program, port := filepath.Join(t.TempDir(), "example"), fmt.Sprint(freePorts(t, 1))
@@ -91,13 +94,17 @@ func TestExampleAdministrationPage(t *testing.T) {
 
 	next := html.UnescapeString(regexp.MustCompile(`href="(.*?)"`).FindStringSubmatch(get(""))[1])
 	for query, want := range map[string]string{
-		"":                              `1–50 of 60[^@]*m89@example.org<td>team<td>3 Mar 2020`,
-		next:                            `51–60 of 60\s*<table>[^@]*z14@`,
-		"?search=muller+zoe+&plan=team": `1–1 of 1[^@]*z35@`,
-		"?plan=" + url.QueryEscape(`x" OR name!="<b>`): `&lt;b&gt;[^@]*No paying users`,
+		"":                             `1–50 of 61[^@]*No Plan[^@]*b59@example.org<td>team<td>11 Feb 2020`,
+		next:                           `51–61 of 61\s*<table>[^@]*b10@`,
+		"?org=acme":                    `1–2 of 2[^@]*g36@[^@]*z35@`,
+		"?search=muller+zoe+&org=acme": `1–1 of 1[^@]*z35@`,
+		"?org=" + url.QueryEscape(`x" OR name!="<b>`): `&lt;b&gt;[^@]*No users`,
 	} {
 		if got := get(query); !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%q: want %s in\n%.1200s", query, want, got)
 		}
+	}
+	if metrics := fetchText(c.client, "http://"+c.plan.HTTP+"/metrics"); !strings.Contains(metrics, "scan_seconds_count 0\n") {
+		t.Error("the page has scanned")
 	}
 }

@@ -105,5 +105,51 @@ class Recipes(unittest.TestCase):
             self.assertFalse(accounts.finish_reset(token, "second"))
         self.assertEqual(accounts.log_in("bo", "first"), "bo")
 
+    def test_sessions(self) -> None:
+        sign_up("hal", "hal")
+        call("POST", API, {"id": "ivy", "name": "", "email": "", "group": 1})
+        tokens, other = [accounts.begin_session("hal") for _ in range(20)], accounts.begin_session("ivy")
+        self.assertEqual({accounts.check_session(token) for token in tokens}, {"hal"})
+        self.assertIsNone(accounts.check_session("guessed"))
+
+        expired = accounts.begin_session("hal", seconds=0)
+        self.assertIsNone(accounts.check_session(expired))
+        call("PATCH", API + "/hal", {"attributes": {"session_of": "hal", "session_ends": 1}})
+        with self.without_scan():
+            accounts.prune()
+        self.assertEqual(call("GET", f"{API}/session.{accounts.digest(expired)}", allow=404)[0], 404)
+
+        accounts.log_out(tokens[0])
+        self.assertEqual([accounts.check_session(token) for token in tokens[:2]], [None, "hal"])
+        with self.without_scan():
+            accounts.end_sessions("hal")
+        self.assertEqual({accounts.check_session(token) for token in tokens}, {None})
+        self.assertEqual(accounts.log_in("hal", "hal's password"), "hal")
+
+        self.assertEqual(accounts.check_session(other), "ivy")
+        call("PATCH", API + "/ivy", {"attributes": {"login_blocked": True}})
+        self.assertIsNone(accounts.check_session(other))
+        call("DELETE", API + "/ivy")
+        self.assertIsNone(accounts.check_session(other))
+
+    def test_tenants(self) -> None:
+        odd = 'A+B "&" Co.'
+        for id in ("jo", "kim"):
+            call("POST", API, {"id": id, "name": id, "email": "", "group": 1})
+            accounts.set_role(id, "acme", "member")
+            accounts.set_role(id, odd, "admin")
+        accounts.set_role("jo", "acme", None)
+        with self.without_scan():
+            found = [[user["id"] for user in accounts.members(org)] for org in ("acme", odd, "other")]
+        self.assertEqual(found, [["kim"], ["jo", "kim"], []])
+
+    def without_scan(self):
+        def checked(*args):
+            response = call(*args)
+            self.assertEqual(response[1]["Tandem-Source"], "index")
+            return response
+
+        return mock.patch("recipe.call", checked)  # as walk sees it
+
 
 unittest.main()

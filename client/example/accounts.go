@@ -11,8 +11,7 @@ import (
 	"tandem/client"
 )
 
-// profile is what the application keeps in a user's attributes. Its JSON omits empty fields, so it also works as a
-// merge patch.
+// profile is what the application keeps in a user's attributes.
 type profile struct {
 	City  string `json:"city,omitempty"`
 	Theme string `json:"theme,omitempty"`
@@ -79,13 +78,14 @@ func lookUp(ctx context.Context, c *client.Client, email string) (client.User, p
 	return user, p, err
 }
 
-// updateProfile sets the fields that are not empty in changes. The cluster merges them into the attributes, so a
-// concurrent change of another field is not lost.
-func updateProfile(ctx context.Context, c *client.Client, id string, changes profile) (client.User, error) {
-	patch, err := json.Marshal(changes)
-	if err != nil {
-		return client.User{}, err
+// updateProfile sets the keys that changes has, and nothing if it is nil. The cluster merges them into the attributes,
+// so a concurrent change of another key is not lost. A caller must not be able to name a key such as password.
+func updateProfile(ctx context.Context, c *client.Client, id string, changes map[string]any) (client.User, error) {
+	for key := range changes {
+		if key != "city" && key != "theme" {
+			return client.User{}, fmt.Errorf("%q is not a part of the profile", key)
+		}
 	}
 
-	return c.Update(ctx, id, client.Patch{Attributes: patch})
+	return c.Update(ctx, id, client.Patch{AttributeMap: changes})
 }

@@ -24,11 +24,11 @@ var adminHTML string
 
 // adminPage is what admin.html shows.
 type adminPage struct {
-	Search, Plan string
-	Rows         []adminRow
-	First, Last  int
-	Total        int
-	Next         string // the cursor of the next page
+	Search, Org string
+	Rows        []adminRow
+	First, Last int
+	Total       int
+	Next        string // the cursor of the next page
 }
 
 type adminRow struct {
@@ -36,20 +36,19 @@ type adminRow struct {
 	Attributes map[string]any
 }
 
-// payingUsers returns the page of paying users that a form asks for, newest first.
-func payingUsers(ctx context.Context, c *client.Client, form url.Values) (adminPage, error) {
-	shown := adminPage{Search: strings.TrimSpace(form.Get("search")), Plan: strings.TrimSpace(form.Get("plan"))}
+// newestUsers returns the page of users that a form asks for, newest first. With indexes on created and
+// attributes.orgs, only a search among all users needs a scan.
+func newestUsers(ctx context.Context, c *client.Client, form url.Values) (adminPage, error) {
+	shown := adminPage{Search: strings.TrimSpace(form.Get("search")), Org: strings.TrimSpace(form.Get("org"))}
 	query := client.Query{
-		Filter:   `attributes.plan != "free"`,
 		Text:     shown.Search,
 		OrderBy:  "created desc",
 		Fields:   []string{"name", "email", "created", "attributes.plan"},
 		PageSize: 50,
 		Cursor:   form.Get("after"),
 	}
-	if shown.Plan != "" { // an argument stays a value, whatever quotes or operators it contains
-		query.Filter += " AND attributes.plan = ?"
-		query.Args = []any{shown.Plan}
+	if shown.Org != "" { // an argument stays a value, whatever quotes or operators it contains
+		query.Filter, query.Args = "attributes.orgs : ?", []any{shown.Org}
 	}
 
 	var page client.Page
@@ -68,9 +67,7 @@ func payingUsers(ctx context.Context, c *client.Client, form url.Values) (adminP
 
 	for _, user := range page.Users {
 		row := adminRow{User: user}
-		if err := json.Unmarshal(user.Attributes, &row.Attributes); err != nil {
-			return shown, err
-		}
+		_ = json.Unmarshal(user.Attributes, &row.Attributes) // they are either empty, or an object
 		shown.Rows = append(shown.Rows, row)
 	}
 
@@ -87,7 +84,7 @@ func serveAdmin(c *client.Client, port string) error {
 	html := template.Must(template.New("admin").Parse(adminHTML))
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET 127.0.0.1/{$}", func(w http.ResponseWriter, r *http.Request) {
-		page, err := payingUsers(r.Context(), c, r.URL.Query()) // the scans end if the browser leaves
+		page, err := newestUsers(r.Context(), c, r.URL.Query()) // the queries end if the browser leaves
 		switch {
 		case errors.Is(err, client.ErrInvalid):
 			http.Error(w, err.Error(), http.StatusBadRequest)

@@ -110,7 +110,7 @@ func tour(ctx context.Context, c *client.Client, users cache) error {
 		return err
 	}
 
-	grace, err = updateProfile(ctx, c, grace.ID, profile{City: "Arlington"})
+	grace, err = updateProfile(ctx, c, grace.ID, map[string]any{"city": "Arlington"})
 	if err != nil {
 		return fmt.Errorf("update the profile: %w", err)
 	}
