@@ -3,7 +3,9 @@ package store
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -41,5 +43,11 @@ func RenewManifest(db DB) error {
 		return cmp.Or(err, fmt.Errorf("%w: RocksDB has not replaced its manifest", ErrStore))
 	}
 
-	return nil
+	// RocksDB removes the old manifest too, but perhaps only after the compaction has returned.
+	err = os.Remove(filepath.Join(db.dir, string(bytes.TrimSpace(before))))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+
+	return err
 }
