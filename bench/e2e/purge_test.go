@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
@@ -42,7 +43,7 @@ func unzstd(t *testing.T, content []byte) []byte {
 }
 
 // whereIs returns the extensions of the files under dir that contain any third of marker. An extension has the suffix
-// "+zstd" if the match was in compressed data.
+// "+zstd" if the match was in compressed data. A file without one counts as its name, up to a dash.
 func whereIs(t *testing.T, dir, marker string) (kinds []string) {
 	t.Helper()
 	has := func(content []byte) bool {
@@ -53,10 +54,11 @@ func whereIs(t *testing.T, dir, marker string) (kinds []string) {
 
 	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
 		content, _ := os.ReadFile(path) // fails for a directory, or for a file that has just been removed
-		if has(content) {
-			kinds = append(kinds, filepath.Ext(path))
+		name, _, _ := strings.Cut(filepath.Base(path), "-")
+		if kind := cmp.Or(filepath.Ext(path), name); has(content) {
+			kinds = append(kinds, kind)
 		} else if has(unzstd(t, content)) {
-			kinds = append(kinds, filepath.Ext(path)+"+zstd")
+			kinds = append(kinds, kind+"+zstd")
 		}
 		return nil
 	})
@@ -156,14 +158,28 @@ func (c *testCluster) restartWithOldLog() {
 }
 
 // Deleted and overwritten values remain in table files, in live and reused WAL segments, and among the recent request
-// outcomes that a snapshot carries. A purge removes them all, while other writes continue.
+// outcomes that a snapshot carries. Ids and indexed values are keys, so RocksDB's manifest has some too. A purge removes
+// them all, while other writes continue.
 func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
-	name, email, earlier, inWindow, kept := newMarker(), newMarker(), newMarker(), newMarker(), newMarker()
+	c.mustTandem("index", "create", "attributes.tags")
+	c.mustTandem("index", "create", "name")
 
-	c.writeMarked(201, "POST", "gone", name, email)
+	name := "z" + newMarker() // the highest value of the last index, so that its records end their files
+	email, earlier, inWindow, kept := newMarker(), newMarker(), newMarker(), newMarker()
+	gone, element := newMarker(), newMarker()
+	markers := map[string]string{"name": name, "email": email, "earlier name": earlier, "window": inWindow, "id": gone,
+		"earlier element": element}
+	tag := func(tag string) {
+		for i := range markedUsers {
+			c.eventually(200, "PATCH", fmt.Sprint("/api/user/changed", i), `{"attributes":{"tags":["a","`+tag+`"]}}`)
+		}
+	}
+
+	c.writeMarked(201, "POST", gone, name, email)
 	c.writeMarked(201, "POST", "changed", earlier, "e")
+	tag(element)
 	c.restartWithOldLog()
 
 	c.lose(2)
@@ -172,13 +188,18 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 	c.start(2)
 	c.settle()
 
-	c.deleteMarked("gone")
+	c.deleteMarked(gone)
 	c.deleteMarked("recent")
-	c.writeMarked(200, "PUT", "changed", kept, strings.Repeat("compressible ", 50))
+	tag("b")
+	c.writeMarked(200, "PUT", "changed", "new", kept+strings.Repeat(" compressible", 50))
 
-	for _, marker := range []string{name, email, earlier, inWindow} {
-		if found := whereIs(t, c.plan.Dir, marker); len(found) == 0 {
-			t.Fatal("a marker is in no file even before the purge, so the test would prove nothing")
+	for what, marker := range markers {
+		found := whereIs(t, c.plan.Dir, marker)
+		if len(found) == 0 {
+			t.Fatalf("the %s is in no file even before the purge, so the test would prove nothing", what)
+		}
+		if endsAFile := marker == name || marker == gone; endsAFile && !slices.Contains(found, "MANIFEST") {
+			t.Fatalf("the %s is only in %v even before the purge, want also a manifest", what, found)
 		}
 	}
 
@@ -202,8 +223,9 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("gateway purge: got exit code %d, want 0: %s", code, states)
 	}
-	for what, marker := range map[string]string{"name": name, "email": email, "earlier name": earlier, "window": inWindow} {
-		if found := whereIs(t, c.plan.Dir, marker); len(found) > 0 {
+	for what, marker := range markers {
+		isLoggedID := func(kind string) bool { return marker == gone && kind == ".log" } // the manual allows that
+		if found := slices.DeleteFunc(whereIs(t, c.plan.Dir, marker), isLoggedID); len(found) > 0 {
 			t.Errorf("after the purge, the %s is still in files of type %v", what, found)
 		}
 	}
@@ -216,9 +238,9 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 	c.start(0)
 	c.settle()
 	for i := range markedUsers {
-		c.eventually(404, "GET", fmt.Sprint("/api/user/gone", i), "")
+		c.eventually(404, "GET", fmt.Sprint("/api/user/", gone, i), "")
 		if got := c.eventually(200, "GET", fmt.Sprint("/api/user/changed", i), ""); !strings.Contains(got.body, kept) {
-			t.Errorf("updated user: got %s, want the new name", got.body)
+			t.Errorf("updated user: got %s, want the new email", got.body)
 		}
 	}
 	if log, _ := os.ReadFile(filepath.Join(c.plan.Dir, "db-0.log")); bytes.Contains(log, []byte("damaged")) ||
