@@ -30,6 +30,8 @@
 //   - Each write leaves the fields, attributes and times that an independent model computes.
 //   - Either replica plus a witness's suffix has every served write, and no abandoned write can return. At most one
 //     leader serves, and a sealed witness stores, acks and promises nothing.
+//   - Each stored index has exactly the records of its users. The ranges of a field index that a query reads have a
+//     record of every user whom it selects.
 //   - Each consumer of the feed gets the committed log without a gap or a reservation, and has the shard's state at
 //     each complete checkpoint.
 //   - While a constraint is verified, each value has at most one holder, whom its reservation names. Once all shards
