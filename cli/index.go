@@ -17,6 +17,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/internal/shell"
 	"tandem/shard"
+	indexes "tandem/shard/index"
 	"tandem/wire/host"
 )
 
@@ -33,7 +34,8 @@ type indexCommands struct {
 
 // Help returns the details that kong prints for the command.
 func (indexCommands) Help() string {
-	return "Up to 8 fields besides email and group can have an index. " +
+	return "Up to 8 fields besides email and group can have an index; for those, \"create\" does not wait for a node " +
+		"that is down, if every shard has another replica. " +
 		"Requires the admin role. The cluster keeps serving, and builds an index even after the command has exited; " +
 		"repeat \"create\" to watch it again. Exit code: 0 done, 1 invalid request, 2 the change has begun but not " +
 		"finished, 3 the gateway or the cluster is unavailable, 5 refused, or users violate the constraint, 6 the " +
@@ -194,7 +196,12 @@ func createIndex(out printer, gateway httpapi.Client, flags indexCreateFlags) er
 
 	all, err := watchIndex(gateway, flags.Name, api.IndexReady, change.Revision, indexPatience, out.Log)
 	text = ""
-	if err == nil {
+	switch status := statusOfIndex(all, flags.Name); {
+	case err != nil:
+	case status.State == api.IndexPartial:
+		text = fmt.Sprintf("The index %s is %s.\nThe other replicas build it when they return.\n", flags.Name,
+			printable(describeReadiness(all, status)))
+	default:
 		text = fmt.Sprintf("The index %s is ready on all %d replicas.\n", flags.Name, 2*all.Shards)
 	}
 	if all.Indexes == nil {
@@ -304,8 +311,11 @@ func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait
 
 		idle := time.Since(changed)
 		isDropped := index.State == api.IndexOff || index.State == api.IndexDropping
+		// For email and group, the released exit code says that replicas are missing.
+		isUsable := index.State == api.IndexPartial && index.ReadyShards == all.Shards && indexes.IsField(name)
+
 		switch {
-		case index.State == goal:
+		case index.State == goal, isUsable && goal == api.IndexReady:
 			return all, nil
 		case index.State != "" && isDropped != (goal == api.IndexOff):
 			return all, command.Exit(exitConflict, fmt.Errorf("the index %s has been %s meanwhile", name, opposite))
@@ -313,7 +323,7 @@ func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait
 			why := printable(err.Error())
 			return all, command.Exit(failureCode(err), fmt.Errorf("%s; %s", why, resume))
 		case err == nil && index.State == api.IndexPartial && idle > wait.absent, idle > wait.stalled:
-			why := printable(describeStall(all, index, name))
+			why := fmt.Sprintf("the index %s makes no progress: it is %s", name, printable(describeReadiness(all, index)))
 			return all, command.Exit(ExitIncomplete, fmt.Errorf("%s; %s", why, resume))
 		}
 
@@ -332,10 +342,10 @@ func statusOfIndex(all api.ClusterIndexes, name string) api.IndexStatus {
 	return api.IndexStatus{Name: name, State: api.IndexOff}
 }
 
-// describeStall returns a message with the progress of a stalled index, and the nodes that cannot be reached.
-func describeStall(all api.ClusterIndexes, index api.IndexStatus, name string) string {
-	text := fmt.Sprintf("the index %s makes no progress: it is ready on %d of %d replicas, in %d of %s", name,
-		index.ReadyReplicas, 2*all.Shards, index.ReadyShards, shard.Quantity(all.Shards, "shard"))
+// describeReadiness says where an index is ready, and which nodes cannot be reached.
+func describeReadiness(all api.ClusterIndexes, index api.IndexStatus) string {
+	text := fmt.Sprintf("ready on %d of %d replicas, in %d of %s", index.ReadyReplicas, 2*all.Shards,
+		index.ReadyShards, shard.Quantity(all.Shards, "shard"))
 	if index.ReadyShards > 0 && index.ReadyShards == all.Shards {
 		text += ", which is enough for queries"
 	}

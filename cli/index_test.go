@@ -34,6 +34,11 @@ func TestIndexCommands(t *testing.T) {
 		all.Indexes = append(all.Indexes, api.IndexStatus{Name: "name", State: state})
 		return all
 	}
+	partial := func(shards int) api.ClusterIndexes {
+		all := withName(api.IndexPartial)
+		all.Indexes[2].ReadyShards, all.Unreachable = shards, []api.NodeFailure{{Node: "db-1", Reason: "refused"}}
+		return all
+	}
 
 	for _, c := range []struct {
 		args      string
@@ -59,6 +64,8 @@ func TestIndexCommands(t *testing.T) {
 		{"drop attributes.login", []any{api.IndexChange{Applied: true}}, 0, "add --unique"},
 		{"create name", []any{small, created, withName(api.IndexBuilding), withName(api.IndexReady)}, 0, "name is ready"},
 		{"create name", []any{small, created, ready}, exitConflict, "dropped meanwhile"},
+		{"create name", []any{small, created, partial(23), partial(24)}, 0, "24 shards, which is enough for queries; db-1"},
+		{"drop name --wait", []any{created, partial(24)}, exitConflict, "created again meanwhile"},
 		{"drop name --wait", []any{created, withName(api.IndexDropping), ready}, 0, "is dropped"},
 		{"create name", []any{http.StatusBadRequest}, 1, "only on email and group; upgrade it"},
 		{"drop name", []any{http.StatusBadRequest}, 1, "only on email and group; upgrade it"},
