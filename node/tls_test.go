@@ -147,7 +147,7 @@ func TestCertificateRolesAreEnforced(t *testing.T) {
 		{"a person", debug, "CHANGE DRYRUN CANCEL", "only a certificate of the role gateway allows CHANGE"},
 		{"a node", second, "change drain db-2", "only a certificate of the role gateway allows CHANGE"},
 		{"a gateway", gateway, "INDEX LIST", `"enabled":false`},
-		{"a gateway", gateway, "INDEX CREATE name", "unknown index"}, // passes the role check
+		{"a gateway", gateway, "INDEX CREATE id", "unknown index"}, // passes the role check
 		{"a person", debug, "INDEX LIST", `"enabled":false`},
 		{"a person", debug, "index create email", "only a certificate of the role gateway allows INDEX CREATE"},
 		{"a node", second, "INDEX DROP email", "only a certificate of the role gateway allows INDEX DROP"},

@@ -199,16 +199,14 @@ func Overwrite(t *testing.T, db store.DB, s int, key, value string) {
 	}
 }
 
-// CorrectIndexes returns the names of the indexes of shard s that are complete, and agree with its users.
-func CorrectIndexes(t *testing.T, db store.DB, l shard.Layout, s int) (names []string) {
+// CorrectIndexes returns the names of the indexes in a scan that are complete, and agree with its users.
+func CorrectIndexes(t *testing.T, scan store.Scan) (names []string) {
 	t.Helper()
-	scan := store.OpenScan(db, s)
-	defer store.CloseScan(scan)
 
 	cursor, cursorErr := store.NewCursor(scan)
 	users, usersErr := store.ReadBuckets(scan, &cursor.Counts, 0, index.Complete)
 	check, checkErr := store.NewIndexCheck(scan)
-	store.Expect(&check, index.Derive(&check.Built, l, users, nil))
+	store.Expect(&check, index.Derive(&check.Built, Layout, users, nil))
 	_, err := store.ReadIndexes(scan, &check, math.MaxInt)
 	if err = errors.Join(cursorErr, usersErr, checkErr, err); err != nil {
 		t.Fatal(err)

@@ -106,12 +106,12 @@ func TestAnAppendedSuffixMaintainsFieldIndexes(t *testing.T) {
 	to.DB = backup
 	must(t, appendSuffix(witness, to, 0, &suffix))
 
-	if got := nodetest.CorrectIndexes(t, backup, nodetest.Layout, 0); !slices.Equal(got, []string{"name"}) {
+	scan := store.OpenScan(backup, 0)
+	defer store.CloseScan(scan)
+	if got := nodetest.CorrectIndexes(t, scan); !slices.Equal(got, []string{"name"}) {
 		t.Errorf("got the correct indexes %v, want only name", got)
 	}
 
-	scan := store.OpenScan(backup, 0)
-	defer store.CloseScan(scan)
 	stored, err := store.GetFrom(scan, []byte(store.MetaIndexes))
 	if built := store.DecodeProgress(stored); err != nil || built.Progress[shard.NumIndexes+1] != index.Stale {
 		t.Errorf("got %+v and the error %v, want created to be stale", built, err)

@@ -87,7 +87,9 @@ func TestASnapshotArrivesIndexed(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if got := nodetest.CorrectIndexes(t, db, nodetest.Layout, 0); !slices.Equal(got, []string{"group", "attributes.tags"}) {
+		scan := store.OpenScan(db, 0)
+		defer store.CloseScan(scan)
+		if got := nodetest.CorrectIndexes(t, scan); !slices.Equal(got, []string{"group", "attributes.tags"}) {
 			t.Errorf("staged %v: got the correct indexes %v, want both", staged, got)
 		}
 		if task := index.NextTask(r.indexes, enabled); task.Action != index.Idle {
