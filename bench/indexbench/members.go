@@ -66,7 +66,8 @@ func memberQueries(s site) ([]memberQuery, error) {
 	})
 
 	skipped := min(1000, len(users)/2)
-	_, cursor, err := httpapi.ReadUsers(s.gateway, url.Values{"order_by": {"created desc"}, "limit": {fmt.Sprint(skipped)}})
+	_, cursor, err := httpapi.ReadUsers(s.gateway,
+		url.Values{"order_by": {"created desc"}, "limit": {fmt.Sprint(skipped)}})
 	newest := func(after string, want []api.User) func(uint64) (url.Values, []string) {
 		var ids []string
 		for _, u := range want[:newestPage] {
@@ -118,8 +119,9 @@ func compareQueries(ctx context.Context, c fieldsCommand, sites [2]site) (verdic
 		return nil, err
 	}
 
+	byGroup := cpu[1][1:] // the first round only warms the caches
 	for k, kind := range kinds[0] {
-		few, many, byGroup := cpu[2*k][1:], cpu[2*k+1][1:], cpu[1][1:]
+		few, many := cpu[2*k][1:], cpu[2*k+1][1:]
 		fmt.Printf("%-20s %.2f ms of CPU among %d users, %.2f ms among %d\n", kind.name, report.Median(few),
 			sites[0].users, report.Median(many), sites[1].users)
 		if k > 0 {

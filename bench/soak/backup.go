@@ -2,6 +2,7 @@ package soak
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/rig"
+	"tandem/bench/workload"
 	"tandem/cli/dev"
 	"tandem/client/httpapi"
 	"tandem/shard"
@@ -27,7 +29,8 @@ const (
 const keep = "15s"
 
 // backUp extends the run's one backup with --follow, and kills that command after the faults. In the end, the backup
-// must catch up, be intact, and restore exactly the cluster's users and their creation times into a new cluster.
+// must catch up, be intact, and restore exactly the cluster's users and their creation times into a new cluster, whose
+// field indexes must serve them. Every fourth round then damages users there, and checks the same after an undo.
 func backUp(s scene) (finalCheck, error) {
 	dir := filepath.Join(s.site.Plan.Dir, "backup")
 	if err := runWhileBusy(s, "backup", dir, "--follow", "--interval", "1s", "--keep", keep); err != nil {
@@ -42,79 +45,77 @@ func backUp(s scene) (finalCheck, error) {
 		}
 		defer fresh.End()
 
-		for _, command := range []struct {
-			against dev.Plan
-			args    []string
-		}{
-			{s.site.Plan, []string{"backup", dir, "--keep", keep}},
-			{s.site.Plan, []string{"backup", "verify", dir}},
-			{fresh.Plan, []string{"restore", dir, "--resume"}},
-		} {
-			if err := runToEnd(s, command.against, command.args...); err != nil {
+		for _, args := range [][]string{{"backup", dir, "--keep", keep}, {"backup", "verify", dir}} {
+			if err := runToEnd(s, s.site.Plan, args); err != nil {
 				return err
 			}
 		}
 
-		gateway, _ := httpapi.New(httpapi.Flags{Gateway: fresh.URL}, requestTimeout) // the URL is valid
-		restored, restoredErr := listMetas(s, gateway)
-		original, originalErr := listMetas(s, s.gateway)
-		err = cmp.Or(fresh.Died(), compareList(s, fresh.Plan, all), restoredErr, originalErr,
-			compareMetas(restored, original, true))
-		if err == nil && isThisBuild(s.Command) {
-			err = checkUndo(s, fresh, dir, all)
+		restores := [][]string{{"restore", dir, "--resume"}}
+		if isThisBuild(s.Command) && (s.round+1)%len(changes) == 0 {
+			restores = append(restores, []string{"restore", dir, "--overwrite"})
 		}
-		if err != nil {
-			return fmt.Errorf("the restored cluster in %s: %w", fresh.Plan.Dir, err)
+		gateway, _ := httpapi.New(httpapi.Flags{Gateway: fresh.URL}, requestTimeout) // the URL is valid
+		picked := pickUsers(s, 4)
+		for i, args := range restores {
+			if i > 0 {
+				err = damage(s, gateway, picked)
+			}
+			if err = cmp.Or(err, runToEnd(s, fresh.Plan, args)); err != nil {
+				return err
+			}
+
+			restored, restoredErr := listMetas(s, gateway)
+			original, originalErr := listMetas(s, s.gateway)
+			err = cmp.Or(fresh.Died(), compareList(s, fresh.Plan, all), restoredErr, originalErr,
+				compareMetas(restored, original, true))
+			for _, q := range fieldQueries(s, picked...) {
+				if err == nil {
+					found, readErr := readFromIndex(s, fresh.URL, q)
+					err = cmp.Or(readErr, checkFound(q, found, all, true))
+				}
+			}
+			if err == nil && isThisBuild(s.Command) {
+				if failures := check.ReplicaFailures(check.Replicas(fresh.Plan.Addrs, s.SyncTimeout)); len(failures) > 0 {
+					err = fmt.Errorf("%q", failures)
+				}
+			}
+			if err != nil {
+				return fmt.Errorf("the cluster in %s, after %q: %w", fresh.Plan.Dir, args, err)
+			}
 		}
 		s.did[didRestore]++
 		return nil
 	}, nil
 }
 
-// checkUndo checks the field indexes of a restored cluster. Every fourth round first damages some users, and has
-// the backup in dir undo that.
-func checkUndo(s scene, restored rig.Cluster, dir string, all users) error {
-	picked := pickUsers(s, 4)
-	if (s.round+1)%len(changes) == 0 {
-		gateway, _ := httpapi.New(httpapi.Flags{Gateway: restored.URL}, requestTimeout) // the URL is valid
-		patch := []byte(patchOf(indexed{Role: "damaged", Tags: indexedOf(picked[0]).Tags}))
-		for i, u := range picked[1:] {
-			err := await(s, "damage a user", func() error {
-				if i > 0 {
-					return errorOf(httpapi.UpdateUser(gateway, httpapi.Fields{ID: &u.ID, Attributes: patch}, ""))
-				}
-				if err := httpapi.DeleteUser(gateway, u.ID, ""); httpapi.StatusOf(err) != http.StatusNotFound {
-					return err
-				}
-				return nil // an earlier attempt took effect
-			})
-			if err != nil {
-				return err
-			}
+// damage gives an undo work: it deletes the first of some users, and changes the indexed attributes of the others.
+func damage(s scene, gateway httpapi.Client, picked []workload.User) error {
+	patch := []byte(patchOf(indexed{Role: "damaged", Tags: indexedOf(picked[0]).Tags}))
+	return await(s, "damage users", func() error {
+		err := httpapi.DeleteUser(gateway, picked[0].ID, "")
+		if httpapi.StatusOf(err) == http.StatusNotFound { // an earlier attempt took effect
+			err = nil
 		}
-		if err := runToEnd(s, restored.Plan, "restore", dir, "--overwrite"); err != nil {
-			return err
+		for _, u := range picked[1:] {
+			err = cmp.Or(err, errorOf(httpapi.UpdateUser(gateway, httpapi.Fields{ID: &u.ID, Attributes: patch}, "")))
 		}
-	}
-
-	if err := checkFieldQueries(s, restored.URL, all, picked); err != nil {
 		return err
-	}
-	if failures := check.ReplicaFailures(check.Replicas(restored.Plan.Addrs, s.SyncTimeout)); len(failures) > 0 {
-		return fmt.Errorf("%q", failures)
-	}
-	return nil
+	})
 }
 
-// runToEnd runs a backup or a restore, and repeats it as its exit code asks.
-func runToEnd(s scene, against dev.Plan, args ...string) error {
-	return await(s, args[0], func() error {
+// runToEnd runs a backup or a restore, and repeats it as its exit code asks, for at most --sync-timeout.
+func runToEnd(s scene, against dev.Plan, args []string) (last error) {
+	for range rig.Attempts(s.ctx, time.Now().Add(s.SyncTimeout), pollInterval) {
 		p, err := launch(s, against, args...)
 		if err != nil {
-			return errors.Join(errWrong, err)
+			return err
 		}
-		return awaitExit(s, p)
-	})
+		if last = awaitExit(s, p); last == nil || errors.Is(last, errWrong) {
+			return last
+		}
+	}
+	return cmp.Or(context.Cause(s.ctx), fmt.Errorf("%s: not within --sync-timeout: %w", args[0], last))
 }
 
 // runWhileBusy runs a subcommand of the gateway's binary, and kills it after the faults.

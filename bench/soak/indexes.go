@@ -2,6 +2,7 @@ package soak
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
@@ -88,6 +90,16 @@ func patchOf(values indexed) string {
 	return string(patch)
 }
 
+// fieldQueries returns the queries of fieldQueriesFor for some users, if the run has field indexes.
+func fieldQueries(s scene, about ...workload.User) (queries []query) {
+	for _, u := range about {
+		if isThisBuild(s.Command) {
+			queries = append(queries, fieldQueriesFor(u, s.metas)...)
+		}
+	}
+	return queries
+}
+
 // fieldQueriesFor returns queries that field indexes serve: for the role of u, for one of its tags, and for the users
 // that were created just before it, newest first. settled has the creation times of all such users.
 func fieldQueriesFor(u workload.User, settled metas) []query {
@@ -116,39 +128,27 @@ func fieldQueriesFor(u workload.User, settled metas) []query {
 	}
 }
 
-// checkFieldQueries checks the queries of fieldQueriesFor at a cluster whose users are all, and at rest. Their indexes
-// must come to serve them, since a scan would hide a wrong index.
-func checkFieldQueries(s scene, gatewayURL string, all users, about []workload.User) error {
-	if !isThisBuild(s.Command) {
-		return nil
-	}
+// readFromIndex returns the result of a query at rest. It waits until an index serves it, since a scan would hide a
+// wrong index.
+func readFromIndex(s scene, gatewayURL string, q query) (found []api.User, last error) {
 	gateway, _ := httpapi.New(httpapi.Flags{Gateway: gatewayURL}, requestTimeout) // the URL is valid
 	c := target.NewClient(target.Service{URL: gatewayURL}, 1, true, requestTimeout, time.Now())
 	defer c.Close()
 
-	for _, u := range about {
-		for _, q := range fieldQueriesFor(u, s.metas) {
-			err := await(s, "query an index", func() error {
-				response, _, err := target.Fetch(c, http.MethodGet, c.URL+"/api/user?"+q.filter.Encode(), requestTimeout)
-				if err != nil {
-					return err
-				}
-				if source := response.Header.Get(api.SourceHeader); source != "index" {
-					return fmt.Errorf("%v has the source %q", q.filter, source)
-				}
-
-				found, err := readAll(gateway, q.filter)
-				if err != nil {
-					return err
-				}
-				return checkFound(q, found, all, true)
-			})
-			if err != nil {
-				return err
-			}
+	for range rig.Attempts(s.ctx, time.Now().Add(s.SyncTimeout), pollInterval) {
+		response, _, err := target.Fetch(c, http.MethodGet, c.URL+"/api/user?"+q.filter.Encode(), requestTimeout)
+		if err == nil && response.Header.Get(api.SourceHeader) != "index" {
+			err = fmt.Errorf("the source is %q", response.Header.Get(api.SourceHeader))
 		}
+		if err == nil {
+			found, err = readAll(gateway, q.filter)
+		}
+		if err == nil {
+			return found, nil
+		}
+		last = err
 	}
-	return nil
+	return nil, cmp.Or(context.Cause(s.ctx), fmt.Errorf("no index served %v within --sync-timeout: %w", q.filter, last))
 }
 
 // pickUsers returns some settled users at random.

@@ -89,10 +89,8 @@ func lookUp(s scene) (finalCheck, error) {
 			known[next.ID] = next
 			s.did[didID]++
 
-			queries := slices.Concat(queriesFor(original), queriesFor(changed), searchesFor(next, s.metas))
-			if isThisBuild(s.Command) {
-				queries = slices.Concat(queries, fieldQueriesFor(original, s.metas), fieldQueriesFor(changed, s.metas)[:2])
-			}
+			queries := slices.Concat(queriesFor(original), queriesFor(changed), searchesFor(next, s.metas),
+				fieldQueries(s, original, changed))
 			for _, q := range queries {
 				found, err := readAll(s.gateway, q.filter)
 				if err != nil { // a shard is unavailable, or the index is missing
@@ -123,7 +121,13 @@ func lookUp(s scene) (finalCheck, error) {
 				}
 			}
 		}
-		return checkFieldQueries(s, "http://"+s.site.Plan.HTTP, all, pickUsers(s, 5))
+		for _, q := range fieldQueries(s, pickUsers(s, 5)...) {
+			found, err := readFromIndex(s, "http://"+s.site.Plan.HTTP, q)
+			if err = cmp.Or(err, checkFound(q, found, all, true)); err != nil {
+				return fmt.Errorf("at rest: %w", err)
+			}
+		}
+		return nil
 	}, nil
 }
 
