@@ -9,12 +9,12 @@ import (
 	"tandem/wire"
 )
 
-// MissedArray starts the warning about a comparison that cannot match, because its field is an array.
-const MissedArray = "a compared field holds an array"
+// MissedElement is the warning about an = that finds nobody, because its field is an array. Commands recognize it.
+const MissedElement = "nobody matches, because " + wholeArray
 
 const (
-	wholeArray = MissedArray + `, and only : looks into arrays; write FIELD:"text" with a whole element`
-	arrayGlob  = MissedArray + `, and * is read as an ordinary character; write a whole element, or \u002a for a *`
+	wholeArray = `a compared field holds an array, and only : looks into arrays; write FIELD:"text" with a whole element`
+	arrayGlob  = `a compared field holds an array, and * is an ordinary character; write a whole element, or \u002a for *`
 )
 
 // CheckArrays sets the warning about a filter that misses users because they have an array, which CheckPage then
@@ -26,7 +26,7 @@ func CheckArrays(q *ListQuery, constraints []shard.Constraint, users []wire.Reco
 	if q.isProbed && len(users) > 0 {
 		own := search.NewMatcher(&search.Query{Terms: q.Search.Terms})
 		if !search.Matches(own, (*shard.Record)(&users[0])) { // a user who has only just been written may match both
-			q.Warning = FieldError{"filter", wholeArray}
+			q.Warning = FieldError{"filter", MissedElement}
 		}
 	}
 	if q.isProbed || q.Warning.Detail != "" {
@@ -50,8 +50,10 @@ func CheckArrays(q *ListQuery, constraints []shard.Constraint, users []wire.Reco
 		switch {
 		case isArray && b.Op == ":" && hasGlob:
 			q.Warning = FieldError{"filter", arrayGlob}
-		case isArray && (needsScalar || equalsNobody):
+		case isArray && needsScalar:
 			q.Warning = FieldError{"filter", wholeArray}
+		case isArray && equalsNobody:
+			q.Warning = FieldError{"filter", MissedElement}
 		case equalsNobody && !isUnique:
 			suspects = append(suspects, b)
 		}

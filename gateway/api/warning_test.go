@@ -102,7 +102,7 @@ func TestAFilterThatMissesAUniqueArrayWarns(t *testing.T) {
 			if CheckArrays(&q, constraints, nil, c.found) != nil {
 				t.Errorf("%s: the constraints make a probe needless", filter)
 			}
-			if warns := strings.HasPrefix(q.Warning.Detail, MissedArray); warns != c.warns {
+			if warns := strings.Contains(q.Warning.Detail, "holds an array"); warns != c.warns {
 				t.Errorf("%s with %d users: got the warning %q", filter, c.found, q.Warning.Detail)
 			}
 			if bad := CheckPage(&q, nil); (bad != nil) != (strict && c.warns) {
