@@ -35,7 +35,7 @@ func TestParseList(t *testing.T) {
 		"":                                 {},
 		"group,email":                      {BuiltIn: both},
 		"name":                             {Fields: []string{"name"}},
-		"name, attributes.org ,name,group": {BuiltIn: shard.IndexBit(shard.GroupIndex), Fields: []string{"attributes.org", "name"}},
+		"name, created ,name,group,email":  {BuiltIn: both, Fields: []string{"created", "name"}},
 		"attributes.a:unique,attributes.a": {Fields: []string{"attributes.a"}, Unique: []string{"attributes.a"}},
 		eight + ",name,email,group":        {BuiltIn: both, Fields: strings.Split(eight, ",")},
 	} {
