@@ -126,6 +126,9 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 		progress.Set(display, progress.Update{Phase: "matching", Unit: "users", Done: s.Matched})
 		cursor := page.Next
 		page, limit, err = bulk.FetchPage(context.Background(), gateway, query, cursor, limit, notes)
+		if isRefused(err, "filter", api.MissedElement) {
+			return s, nil // as in the repeat of a finished job; noteArrays explains it
+		}
 		if isRefused(err, "filter", api.MissedExclusion) {
 			refusal = err
 			query.Del("strict")
