@@ -6,13 +6,13 @@ import "testing"
 
 func TestUniqueValuesInBrowser(t *testing.T) {
 	plan := planTest(t, 3)
-	plan.Indexes = "email:unique,attributes.login+each:unique"
+	plan.Indexes = "email:unique,attributes.login+each:unique,created,attributes.<b>x"
 	c := startPlan(t, plan)
 	c.eventually(201, "POST", "/api/user", withLogin("a", "ada@example.org", `["ada","apple-id:1"]`))
 	c.eventually(201, "POST", "/api/user", withLogin("b", "not-ada@example.org", `["b","github:7100"]`))
 
 	b := openBrowser(t, "http://"+plan.HTTP+"/")
-	b.says("unique", "Unique: login, email")
+	b.says("unique", "Unique: login, email · Field indexes: <b>x, created")
 	b.find("da@example.org")
 	b.lists("a", "b")
 	b.find("apple-id:1")

@@ -53,3 +53,38 @@ func TestIndexSurvivesFaultsUntilDropped(t *testing.T) {
 		`"unreachable":[]`)
 	c.eventually(400, "GET", "/api/user?email=ada@example.org", "")
 }
+
+// TestFieldIndexesThroughTheTools follows field indexes from --indexes to a restore. One needs escaping and quoting.
+func TestFieldIndexesThroughTheTools(t *testing.T) {
+	t.Parallel()
+	const odd = "attributes.ä%41?#'"
+	expectIndex := func(c *testCluster, filter string) {
+		t.Helper()
+		got := c.eventually(200, "GET", "/api/user/count?filter="+url.QueryEscape(filter), "")
+		if source := got.header.Get("Tandem-Source"); source != "index" || got.body != `{"count":1}`+"\n" {
+			t.Errorf("%s: got %q from %s, want one user from the index", filter, got.body, source)
+		}
+	}
+
+	plan := planTest(t, 3)
+	plan.Indexes = "name,email"
+	c := startPlan(t, plan)
+	c.eventually(201, "POST", "/api/user",
+		`{"id":"a","name":"Ada","email":"a@example.org","group":1,"attributes":{"ä%41?#'":7}}`)
+	expectIndex(c, `name="Ada"`)
+
+	c.tandemSays(0, []string{"index", "create", odd}, "Projected for 1 user", "ready on all 48 replicas")
+	expectIndex(c, `attributes."ä%41?#'"=7`)
+
+	c.mustTandem("index", "drop", "name", "--wait")
+	if said := c.mustTandem("index", "list"); strings.Contains(said, "name") {
+		t.Errorf("a dropped field index is still listed:\n%s", said)
+	}
+
+	dir := t.TempDir()
+	c.mustTandem("backup", dir)
+	restored := startTest(t, 3)
+	restored.mustTandem("restore", dir)
+	restored.tandemSays(0, []string{"index", "create", odd}, "enabled already")
+	expectIndex(restored, `attributes."ä%41?#'"=7`)
+}

@@ -158,15 +158,20 @@ const constraintOf = c => {
   const state = c.state === 'verified' ? '' : ` (${constraintLabels[c.state]?.(c) ?? c.state})`;
   return make('span', {title: c.field}, titleOf(field), options.includes('per-group') ? ' per group' : '', state);
 };
-const showConstraints = ({unique = []}) =>
-  fill('unique', unique, () => unique.flatMap((c, i) => [i === 0 ? 'Unique: ' : ', ', constraintOf(c)]));
+const indexOf = (name, done) =>
+  make('span', {title: name}, titleOf(name), done === undefined ? '' : ` (being built, ${percent.format(done)} done)`);
+const showFields = ({unique = [], indexedFields = [], buildingIndexes = {}}) =>
+  fill('unique', [unique, indexedFields, buildingIndexes], () => [
+    ...unique.flatMap((c, i) => [i === 0 ? 'Unique: ' : ', ', constraintOf(c)]),
+    ...unique.length > 0 && indexedFields.length > 0 ? [' · '] : [],
+    ...indexedFields.flatMap((name, i) => [i === 0 ? 'Field indexes: ' : ', ', indexOf(name, buildingIndexes[name])])]);
 
 let shownAt = '';
 export const showOverview = o => {
   showHealth(o);
   if (o.at === shownAt) return; // a new stream can repeat the last overview
   shownAt = o.at;
-  for (const show of [showHints, showFigures, showRing, showResize, showNodes, showOperations, showChanges, showShards, showConstraints]) show(o);
+  for (const show of [showHints, showFigures, showRing, showResize, showNodes, showOperations, showChanges, showShards, showFields]) show(o);
 };
 
 export const showLost = text => {
