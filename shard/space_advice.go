@@ -74,7 +74,13 @@ func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
 
 	advice := "The users alone need more, because they compress poorly"
 	if kept <= limit {
-		advice = "To stay within that, " + spaceAdvice(excess, limit-kept, s.EmailLookup)
+		keepsLookup := s.EmailLookup && !slices.ContainsFunc(excess, findsEmails)
+		var steps []string
+		for _, name := range slices.Backward(excess) {
+			word := shell.Word(strings.TrimSuffix(name, UniqueSuffix))
+			steps = append(steps, spaceAdvice(name, word, limit-kept, keepsLookup))
+		}
+		advice = "To stay within that, " + strings.Join(steps, "; and ")
 	}
 	warning = fmt.Sprintf("with its WAL and uncompacted files, the cluster may need %.2f times the size of its "+
 		"users' JSON, which is more than twice plus the nodes' %d MiB. %s",
@@ -87,32 +93,29 @@ func isIndex(part string) bool { return part != EventsPart && !strings.HasSuffix
 
 func isFieldIndex(part string) bool { return isIndex(part) && !slices.Contains(IndexNames[:], part) }
 
-// spaceAdvice says how to give up some parts, last one first, and at what price. room is what is left for events.
-func spaceAdvice(parts []string, room uint64, emailLookup bool) string {
-	findsEmails := func(part string) bool { return strings.Replace(part, IgnoreCase, "", 1) == EmailField+UniqueSuffix }
+func findsEmails(part string) bool {
+	return strings.Replace(part, IgnoreCase, "", 1) == EmailField+UniqueSuffix
+}
 
-	var steps []string
-	for _, name := range slices.Backward(parts) {
-		field, isUnique := strings.CutSuffix(name, UniqueSuffix)
-		drop := "run `tandem index drop " + shell.Word(field)
+// spaceAdvice says how to give up a part, and at what price. word is its field as a shell needs it, and room is what is
+// left for events.
+func spaceAdvice(part, word string, room uint64, emailLookup bool) string {
+	drop := "run `tandem index drop " + word
 
-		switch {
-		case isUnique:
-			steps = append(steps, drop+" --unique` if you need neither uniqueness nor lookups")
-		case name == EventsPart:
-			step := fmt.Sprintf("share %d MiB among the nodes' --event-retention-mb", room>>20)
-			if room < minEventRoom {
-				step = "restart the nodes with --event-retention 0"
-			}
-			steps = append(steps, step+" if no consumer, aggregator or `restore --at` needs older events")
-		case name == EmailField && emailLookup && !slices.ContainsFunc(parts, findsEmails):
-			steps = append(steps, drop+"`, since the unique constraint also finds users by email")
-		case isFieldIndex(name):
-			steps = append(steps, drop+"` if queries by that field may scan")
-		default:
-			steps = append(steps, drop+"` if no client filters by "+name)
+	switch {
+	case strings.HasSuffix(part, UniqueSuffix):
+		return drop + " --unique` if you need neither uniqueness nor lookups"
+	case part == EventsPart:
+		step := fmt.Sprintf("share %d MiB among the nodes' --event-retention-mb", room>>20)
+		if room < minEventRoom {
+			step = "restart the nodes with --event-retention 0"
 		}
+		return step + " if no consumer, aggregator or `restore --at` needs older events"
+	case part == EmailField && emailLookup:
+		return drop + "`, since the unique constraint also finds users by email"
+	case slices.Contains(IndexNames[:], part):
+		return drop + "` if no client filters by " + part
 	}
 
-	return strings.Join(steps, "; and ")
+	return drop + "` if queries by that field may scan"
 }

@@ -155,7 +155,8 @@ func EnabledIndexes(c Client) (names []string, err error) {
 		}
 	}
 
-	fields, _, err := IndexedFields(c)
+	got, err := send(c, countRequest(true))
+	fields, _, err := decodeFields(api.IndexedHeader, got, err)
 	if err != nil {
 		return nil, err
 	}

@@ -9,21 +9,28 @@ import (
 // UniqueFields returns the fields that have a unique constraint, verified or not. It needs only the read role, and
 // tries each gateway once. known is false if the gateway's release does not say.
 func UniqueFields(c Client) (fields []string, known bool, err error) {
-	return fieldsInHeader(c, api.UniqueHeader, true)
+	got, err := send(c, countRequest(true))
+	return decodeFields(api.UniqueHeader, got, err)
 }
 
 // ReadUniqueFields is like UniqueFields, but retries after temporary failures.
 func ReadUniqueFields(c Client) (fields []string, known bool, err error) {
-	return fieldsInHeader(c, api.UniqueHeader, false)
+	got, err := send(c, countRequest(false))
+	return decodeFields(api.UniqueHeader, got, err)
 }
 
 // IndexedFields is like UniqueFields, for the indexes other than email and group.
 func IndexedFields(c Client) (fields []string, known bool, err error) {
-	return fieldsInHeader(c, api.IndexedHeader, true)
+	got, err := send(c, countRequest(true))
+	return decodeFields(api.IndexedHeader, got, err)
 }
 
-func fieldsInHeader(c Client, name string, once bool) (fields []string, known bool, _ error) {
-	got, err := send(c, request{method: http.MethodGet, path: usersPath + "/count", once: once})
+func countRequest(once bool) request {
+	return request{method: http.MethodGet, path: usersPath + "/count", once: once}
+}
+
+// decodeFields returns the fields in the named header of a count.
+func decodeFields(name string, got reply, err error) (fields []string, known bool, _ error) {
 	if err != nil {
 		return nil, false, err
 	}
