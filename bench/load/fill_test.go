@@ -20,7 +20,7 @@ import (
 // fill creates users as bench fill does.
 func fill(baseURL string, seed, first, users uint64, connections int) error {
 	return Fill(context.Background(), target.Service{URL: baseURL},
-		FillSettings{seed, first, users, connections, 1, false, nil})
+		FillSettings{Seed: seed, First: first, Count: users, Connections: connections, BatchSize: 1})
 }
 
 // Only the lines of a batch that get 503 are retried.
@@ -48,10 +48,10 @@ func TestFillInBatches(t *testing.T) {
 	}))
 	defer server.Close()
 	service := target.Service{URL: server.URL}
-	if err := Fill(t.Context(), service, FillSettings{3, 20, 25, 1, 10, false, nil}); err != nil || len(seen) != 25 || requests != 5 {
+	if err := Fill(t.Context(), service, FillSettings{Seed: 3, First: 20, Count: 25, Connections: 1, BatchSize: 10}); err != nil || len(seen) != 25 || requests != 5 {
 		t.Errorf("got error %v, %d users and %d requests; want no error, 25 users and 5 requests", err, len(seen), requests)
 	}
-	if err := Fill(t.Context(), service, FillSettings{3, 40, 6, 1, 10, false, nil}); !errors.Is(err, errFill) ||
+	if err := Fill(t.Context(), service, FillSettings{Seed: 3, First: 40, Count: 6, Connections: 1, BatchSize: 10}); !errors.Is(err, errFill) ||
 		!strings.Contains(err.Error(), "5 failed with: status 409") ||
 		!strings.Contains(err.Error(), "--first 46 or another --seed") {
 		t.Errorf("existing users: got error %v, want 5 conflicts and advice to use --first 46", err)
