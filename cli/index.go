@@ -136,6 +136,10 @@ func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
 		err = createIndex(out, gateway, flags)
 	}
 
+	key, isAttribute := strings.CutPrefix(flags.Name, shard.AttributePrefix)
+	if err == nil && isAttribute && !flags.Unique {
+		noteUnused(gateway, key, out.Log)
+	}
 	if err == nil && makesIndexRedundant(gateway, name) {
 		fmt.Fprintln(out.Log, "note: the index email is redundant once unique emails are verified; "+
 			`"tandem index drop email" frees its space`)

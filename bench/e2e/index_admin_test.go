@@ -76,6 +76,8 @@ func TestFieldIndexesThroughTheTools(t *testing.T) {
 	c.tandemSays(0, []string{"index", "create", odd}, "Projected for 1 user", "ready on all 48 replicas")
 	expectIndex(c, `attributes."ä%41?#'"=7`)
 
+	c.tandemSays(0, []string{"index", "create", "attributes.ogr", "--dry-run"}, `no user has the attribute "ogr"`)
+
 	c.mustTandem("index", "drop", "name", "--wait")
 	if said := c.mustTandem("index", "list"); strings.Contains(said, "name") {
 		t.Errorf("a dropped field index is still listed:\n%s", said)

@@ -93,13 +93,17 @@ func CheckNames(names []string) error {
 	for _, name := range names {
 		switch {
 		case !IsField(name), name == "name", name == "created", name == "updated":
-		case !strings.HasPrefix(name, shard.AttributePrefix), strings.HasSuffix(name, shard.UniqueSuffix):
-			return fmt.Errorf("%w %q: expected email, group, name, created, updated or attributes.KEY; a unique "+
-				"constraint is email:unique or attributes.KEY:unique in --indexes, and --unique elsewhere",
-				shard.ErrIndexName, name)
+		case name == "id":
+			return fmt.Errorf("%w %q: a user is found by its id without one", shard.ErrIndexName, name)
+		case strings.HasSuffix(name, shard.UniqueSuffix):
+			return fmt.Errorf("%w %q: only --indexes takes %s; elsewhere, ask for a unique constraint with --unique",
+				shard.ErrIndexName, name, shard.UniqueSuffix)
+		case !strings.HasPrefix(name, shard.AttributePrefix):
+			return fmt.Errorf("%w %q: expected email, group, name, created, updated or attributes.KEY, such as %q",
+				shard.ErrIndexName, name, shard.AttributePrefix+name)
 		case shard.CheckField(name) != nil:
 			return fmt.Errorf(`%w %q: expected the key of a top-level attribute, of 1 to 128 bytes, without white space `+
-				`or any of . , + / " \`, shard.ErrIndexName, name)
+				`or any of . , + / " \; a nested value cannot have an index`, shard.ErrIndexName, name)
 		}
 	}
 	if len(names) > MaxFields {
