@@ -82,8 +82,11 @@ func readScan(router *Router, j *Job) error {
 	var working [shard.MaxNodes]bool
 	ended := make(chan scanStep, len(working))
 
+	// The first frame goes alone if it may fill the page, or may show that a field index has too many candidates.
+	needsAll := rest.Count || rest.Order != ""
+
 frames:
-	for parallel := rest.Count || rest.Order != ""; ; parallel = j.plan.fullPages {
+	for parallel := needsAll && rest.Index == ""; ; parallel = j.plan.fullPages {
 		frames := planScan(j, nodes, parallel)
 		mayEnd := !j.plan.fullPages && frontier(&j.scan) != j.query.After // a short page keeps the ordinary deadline
 		if len(frames) == 0 || (mayEnd && host.Clock() >= due) {

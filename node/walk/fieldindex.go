@@ -15,11 +15,12 @@ import (
 	"tandem/wire"
 )
 
-// A search by a field index is admitted as cheap work, so it gives up beyond these limits for one frame. Each stands
-// for about 10 ms.
+// A search by a field index is admitted as cheap work. So all shards together may read only about maxSpare candidates
+// beyond those that they return, which is also the limit of a search within a group. With many shards, each still gets
+// minSpare.
 const (
-	maxRecords = 10_000 // of the index
-	maxWasted  = 1000   // users that are read, but not returned
+	maxSpare = 10_000
+	minSpare = 100
 )
 
 // yieldAfter is like yieldEvery, in records or users.
@@ -38,7 +39,8 @@ type IndexSearch struct {
 	After   []byte         // as in the frame: a rank if search.IsRanked, otherwise an id
 	Limit   int
 
-	records int // read so far
+	spare   int // this shard's share of maxSpare
+	records int // read so far, in ranges that must be read whole
 }
 
 // candidate is a user whom an index proposes.
@@ -53,6 +55,7 @@ type candidate struct {
 func SearchIndex(l shard.Layout, s IndexSearch) (wire.Message, error) {
 	hits := wire.Message{Kind: wire.Hits}
 	q := s.Query
+	s.spare = max(minSpare, maxSpare/l.Shards)
 
 	// Only records with a rank are stored in the response's order. All others must be read in one batch.
 	batch := math.MaxInt
@@ -99,14 +102,13 @@ func SearchIndex(l shard.Layout, s IndexSearch) (wire.Message, error) {
 			case !search.Matches(s.Matcher, &user):
 				wasted++
 			case q.Count:
-				wasted++
 				hits.Users++
 			default:
 				hits.Records = append(hits.Records, wire.Record(user))
 				size += bus.EntryOverhead + len(user.ID) + shard.RecordText(&user)
 			}
 
-			if wasted > maxWasted {
+			if wasted > s.spare {
 				return hits, ErrBroad
 			}
 			if len(hits.Records) == s.Limit || size >= wire.PageBytes {
@@ -140,9 +142,10 @@ func readCandidates(s *IndexSearch, start []byte, batch int) (found []candidate,
 		// The records of one value are in the order of a list. So it can seek to its start, and needs only as many as
 		// will either fill the frame or end it with ErrBroad.
 		enough := math.MaxInt
-		if !isRanked && !q.Count && *r == search.Only(r.From) {
+		isInListOrder := q.Order == "" && !q.Count && *r == search.Only(r.From)
+		if isInListOrder {
 			r.From += string(start[min(1, len(start)):])
-			enough = len(found) + s.Limit + maxWasted
+			enough = len(found) + s.Limit + s.spare
 		}
 
 		w := store.WalkIndex(s.Scan, s.Slot, firstOf(*r, backward), backward)
@@ -167,11 +170,13 @@ func readCandidates(s *IndexSearch, start []byte, batch int) (found []candidate,
 				}
 			}
 
-			s.records++
-			if s.records > maxRecords {
+			if !isInListOrder {
+				s.records++
+			}
+			if s.records > s.Limit+s.spare {
 				return nil, ErrBroad
 			}
-			if s.records%yieldAfter == 0 {
+			if len(found)%yieldAfter == yieldAfter-1 {
 				runtime.Gosched()
 			}
 

@@ -204,29 +204,36 @@ func (s *indexedShard) rebuild() {
 }
 
 func TestABroadSearchGivesUp(t *testing.T) {
+	const limit, broad = 50, -1
+	share := maxSpare / nodetest.Layout.Shards
+	users := 4 * share // half have the org 0, and a quarter each 1 and 3
+
 	s := newIndexedShard(t, "attributes.org", "created")
-	for i, id := range nodetest.IDs(2, maxRecords+1) {
-		s.write(shard.Record{ID: id, Created: int64(1 + i), Attributes: fmt.Sprintf(`{"org":%d}`, i%2)}, false)
+	for i, id := range nodetest.IDs(2, users) {
+		s.write(shard.Record{ID: id, Created: int64(1 + i), Attributes: fmt.Sprintf(`{"org":%d}`, i%2*(i%4))}, false)
 	}
 
-	half := search.Term{Field: `"org"`, Op: search.Equal, Value: "1", Then: 1}
+	half := search.Term{Field: `"org"`, Op: search.Equal, Value: "0", Then: 1}
+	quarter := search.Term{Field: `"org"`, Op: search.Equal, Value: "1", Then: 1}
 	nobody := search.Term{Field: "group", Op: search.Equal, Value: "1", Then: 1}
 	everyone := search.Term{Field: "created", Op: search.Greater, Value: "0", Then: 1}
 	for name, c := range map[string]struct {
 		query search.Query
-		want  int // -1 for ErrBroad
+		want  int
 	}{
-		"pages of a common value":          {search.Query{Index: `"org"`, Terms: []search.Term{half}}, maxRecords / 2},
-		"its count, from the records":      {search.Query{Index: `"org"`, Terms: []search.Term{half}, Count: true}, maxRecords / 2},
-		"pages in the order of the index":  {search.Query{Index: "created", Order: "created"}, maxRecords + 1},
-		"a count that must read the users": {search.Query{Index: `"org"`, Terms: []search.Term{half, everyone}, Count: true}, -1},
-		"a condition that rejects them":    {search.Query{Index: `"org"`, Terms: []search.Term{half, nobody}}, -1},
-		"a wide range without its order":   {search.Query{Index: "created", Terms: []search.Term{everyone}}, -1},
+		"pages of a common value":         {search.Query{Index: `"org"`, Terms: []search.Term{half}}, users / 2},
+		"pages in the order of the index": {search.Query{Index: "created", Order: "created"}, users},
+		"a count at the limit":            {search.Query{Index: `"org"`, Terms: []search.Term{quarter}, Count: true}, share},
+		"a count beyond it":               {search.Query{Index: `"org"`, Terms: []search.Term{half}, Count: true}, broad},
+		"a common value in another order": {search.Query{Index: `"org"`, Terms: []search.Term{half}, Order: "created"}, broad},
+		"a condition that rejects them":   {search.Query{Index: `"org"`, Terms: []search.Term{half, nobody}}, broad},
+		"a wide range without its order":  {search.Query{Index: "created", Terms: []search.Term{everyone}}, broad},
+		"an order with many ties":         {search.Query{Index: `"org"`, Order: `"org"`}, broad},
 	} {
-		ids, count, err := s.search(c.query, 1000)
+		ids, count, err := s.search(c.query, limit)
 		got := len(ids) + count
 		if errors.Is(err, ErrBroad) {
-			got = -1
+			got = broad
 		}
 		if got != c.want {
 			t.Errorf("%s: got %d users and the error %v, want %d", name, got, err, c.want)
