@@ -77,7 +77,8 @@ func TestIndexNamesAreChecked(t *testing.T) {
 		{indexCreateFlags{Name: "attributes.address.city"}.Validate(), "top-level"},
 		{indexDropFlags{Name: "attributes.login+each"}.Validate(), "top-level"},
 		{indexCreateFlags{Name: "group", Unique: true}.Validate(), "expected email or attributes.KEY"},
-		{indexCreateFlags{Name: "id"}.Validate(), "updated or attributes.KEY"},
+		{indexCreateFlags{Name: "id"}.Validate(), "found by its id"},
+		{indexCreateFlags{Name: "org"}.Validate(), `such as "attributes.org"`},
 		{indexCreateFlags{Name: "email", PerGroup: true}.Validate(), "need --unique"},
 	} {
 		if c.err == nil || !strings.Contains(c.err.Error(), c.want) {
