@@ -31,7 +31,8 @@ func (c Client) Modify(ctx context.Context, id string, change func(User) (Patch,
 			return User{}, err
 		}
 		keepsAttributes := len(patch.Attributes) == 0 && len(patch.AttributeMap) == 0
-		if patch.Name == nil && patch.Email == nil && patch.Group == nil && keepsAttributes {
+		keepsFields := patch.Name == nil && patch.Email == nil && patch.Group == nil
+		if keepsFields && keepsAttributes {
 			return user, nil
 		}
 

@@ -49,7 +49,8 @@ func searchesFor(u workload.User, settled metas) []query {
 			filter: url.Values{"attributes.role": {cmp.Or(role, "none")}, "created_before": {created}, "limit": {"20"}},
 			matches: func(other workload.User) bool {
 				meta, isSettled := settled[other.ID]
-				return isSettled && meta.Created < created && role != "" && indexedOf(other).Role == role
+				sharesRole := role != "" && indexedOf(other).Role == role
+				return isSettled && meta.Created < created && sharesRole
 			}},
 	}
 }

@@ -179,13 +179,14 @@ func changer(check func(name string) error, step changeStep, create bool) func(*
 
 func stepIndex(first, now *views.State, name string, create bool) ([]byte, *textapi.IndexResult) {
 	isField, had := index.IsField(name), views.HasIndex(first, name)
+	isTooNew := isField && first.Version < shard.FieldIndexesSince
 	_, fits := index.WithField(now.IndexedFields, name)
 
 	switch {
-	case !create && (first.IndexRevision == 0 || isField && first.Version < shard.FieldIndexesSince):
+	case !create && (first.IndexRevision == 0 || isTooNew):
 		// No such index has ever existed, so there is nothing to drop. Proposing the drop would need a newer format.
 		return nil, &textapi.IndexResult{Revision: first.IndexRevision}
-	case isField && first.Version < shard.FieldIndexesSince:
+	case isTooNew:
 		return nil, &textapi.IndexResult{Code: textapi.Refused, Error: noFieldIndexesYet}
 	case first.Version < shard.IndexesSince:
 		return nil, &textapi.IndexResult{Code: textapi.Refused, Error: noIndexesYet}
