@@ -18,7 +18,8 @@ func TestAZoneIsLostAndDrained(t *testing.T) {
 	for node, zone := range "aabbcc" {
 		plan.Wraps[node] = []string{"env", "TANDEM_ZONE=" + string(zone)}
 	}
-	c := startPlan(t, plan)
+	processes, err := dev.Start(t.Context(), plan)
+	c := adoptUnsettled(t, plan, processes, err) // the founders leave the initial views at once, to separate the zones
 
 	const safe = "survives the loss of zone a or b or c"
 	awaitHint := func(hint string) {
