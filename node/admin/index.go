@@ -19,8 +19,7 @@ import (
 const (
 	noIndexesYet = "indexes need protocol 4, but the cluster still runs protocol 3; protocol 4 becomes active ten " +
 		"minutes after the last node was upgraded or started"
-	noFieldIndexesYet = "an index on a field other than email and group needs protocol 9, which becomes active ten " +
-		"minutes after the last node was upgraded or started"
+	noFieldIndexesYet = "an index on a field other than email and group needs protocol 9" + becomesActive
 )
 
 func handleIndexList(wiring *bus.Wiring, _ []string) any {

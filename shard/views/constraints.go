@@ -173,12 +173,8 @@ const constraintFields = 5
 func appendConstraints(numbers []uint64, all *shard.Constraints) []uint64 {
 	numbers = append(numbers, all.Revision)
 	for _, c := range all.List {
-		afterLoss := uint64(0)
-		if c.AfterLoss {
-			afterLoss = 1
-		}
-
-		numbers = append(numbers, uint64(c.State), c.Since, afterLoss, uint64(len(c.Field)), uint64(len(c.Waiting)))
+		numbers = append(numbers, uint64(c.State), c.Since, numberOf(c.AfterLoss))
+		numbers = append(numbers, uint64(len(c.Field)), uint64(len(c.Waiting)))
 		numbers = appendText(numbers, c.Field)
 		for _, s := range c.Waiting {
 			numbers = append(numbers, uint64(s))

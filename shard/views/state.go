@@ -142,12 +142,7 @@ func packNumbers(numbers []uint64) []byte {
 
 // appendView appends the four numbers of a view: epoch, leader, backup, and 1 if the backup is in sync.
 func appendView(numbers []uint64, v shard.View) []uint64 {
-	inSync := uint64(0)
-	if v.InSync {
-		inSync = 1
-	}
-
-	return append(numbers, v.Epoch, uint64(v.Leader), uint64(v.Backup), inSync)
+	return append(numbers, v.Epoch, uint64(v.Leader), uint64(v.Backup), numberOf(v.InSync))
 }
 
 // viewOf is the inverse of appendView.
