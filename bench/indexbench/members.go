@@ -26,12 +26,12 @@ import (
 var errWrong = errors.New("wrong response")
 
 const (
-	members    = 30 // of each organisation, whose number is also their group
+	members    = 30 // of each organization, whose number is also their group
 	newestPage = 20
-	expiry     = 1_800_000_000 // only the members of organisation 0 expire before it
+	expiry     = 1_800_000_000 // only the members of organization 0 expire before it
 )
 
-// makeMember returns account number i. Its second team is shared with other organisations.
+// makeMember returns account number i. Its second team is shared with other organizations.
 func makeMember(i uint64) workload.User {
 	u, org := workload.MakeUser(load.DefaultSeed, i), i/members
 	u.Group = int64(org)
@@ -40,7 +40,7 @@ func makeMember(i uint64) workload.User {
 	return workload.AsAccount(u)
 }
 
-// memberQuery is a kind of query. ask returns its parameters and the ids that it must find, for an organisation.
+// memberQuery is a kind of query. ask returns its parameters and the ids that it must find, for an organization.
 type memberQuery struct {
 	name     string
 	maxRatio float64 // of its CPU time to that of the first kind
@@ -93,7 +93,7 @@ func memberQueries(s site) ([]memberQuery, error) {
 	}, err
 }
 
-// memberIDs returns the sorted ids of an organisation's members.
+// memberIDs returns the sorted ids of an organization's members.
 func memberIDs(org uint64) (ids []string) {
 	for i := range uint64(members) {
 		ids = append(ids, workload.MakeUser(load.DefaultSeed, org*members+i).ID)

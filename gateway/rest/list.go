@@ -132,7 +132,7 @@ func probeJob(service *Service, c *call, probe *api.ListQuery, cancel <-chan str
 		return nil
 	}
 
-	releaseSlot(c) // the probe is admitted anew, and the query's own page is empty
+	releaseSlot(c) // the probe is admitted separately, and the query's own page is empty
 	job := router.NewJob(probe, callerOf(service, c))
 	job.Cancel = cancel
 
