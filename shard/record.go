@@ -24,6 +24,10 @@ const (
 	Fence
 )
 
+// WritesUser reports whether an operation creates, updates, deletes or replaces a user. The others concern
+// reservations.
+func WritesUser(op Op) bool { return op < Reserve }
+
 // The bits of Change.Fields. The first four select the fields that an update sets.
 const (
 	HasName = 1 << iota
@@ -59,6 +63,25 @@ const (
 	Taken     // another user has the value, of the field Reply.Field; for a Fence, the user has it
 	Forbidden // the change has NoPrivate, and names the private attribute Reply.Field
 )
+
+// IsRejection reports whether a result says that a get found no user, or that a write changed nothing. That is true of
+// Missing and of all results after it, including any that a later release adds.
+func IsRejection(result Result) bool { return result >= Missing }
+
+// SuccessOf returns the result of a Create, an Update or a Delete that succeeds. It returns 0 for the other operations,
+// whose result depends on what they find.
+func SuccessOf(op Op) Result {
+	switch op {
+	case Create:
+		return Created
+	case Update:
+		return Updated
+	case Delete:
+		return Deleted
+	}
+
+	return 0
+}
 
 // Refusal is the reason why a request was rejected without a result. The zero value means no rejection.
 type Refusal uint8

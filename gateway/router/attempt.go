@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -147,7 +148,7 @@ func acceptReply(open []attempt, got reply, write bool) (stillOpen []attempt, ac
 		}
 
 		stillOpen = append(stillOpen, a)
-		if write && isOutcome && got.message.Result >= wire.Missing && got.attempt.sent < a.startBy {
+		if write && isOutcome && shard.IsRejection(got.message.Result) && got.attempt.sent < a.startBy {
 			accepted = false
 		}
 	}

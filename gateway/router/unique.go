@@ -137,7 +137,7 @@ func timeTaken(answered []Operation, now int64) (took int64) {
 func ReplyOf(o *Outcome) shard.Reply { return peer.OutcomeOf(o.Message) }
 
 // writesUser reports whether an operation's current request can change a user.
-func writesUser(op *Operation) bool { return op.step.Kind == wire.Write && op.step.Op < wire.Reserve }
+func writesUser(op *Operation) bool { return op.step.Kind == wire.Write && shard.WritesUser(op.step.Op) }
 
 // constraintsOf returns the constraints in a wire.Views frame.
 func constraintsOf(m *wire.Message) shard.Constraints {

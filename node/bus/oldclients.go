@@ -21,7 +21,7 @@ func ForVersion(m *wire.Message, version uint64) *wire.Message {
 
 	case wire.Outcome: // of a rejected write, the client needs only the version
 		switch {
-		case m.Record.Attributes != "" && m.Result < wire.Missing:
+		case m.Record.Attributes != "" && !shard.IsRejection(m.Result):
 			return ErrorFrame(m.ID, wire.BadRequest, shard.HiddenAttributes(m.Record.ID))
 		case m.Result == wire.Unreserved: // this node had not learned the constraint, so it did not reserve the value
 			return ErrorFrame(m.ID, wire.Busy, "the unique constraints are changing")

@@ -81,7 +81,7 @@ func responseTimes(r *Replica, result shard.Result, lsn uint64, e *replica.Event
 	sequenced, replicated := e.Now, e.Now
 	var read int64
 
-	isWrite := result >= shard.Created && result <= shard.Deleted
+	isWrite := result == shard.Created || result == shard.Updated || result == shard.Deleted
 	if isWrite && r.timings != nil {
 		slot := lsn % replica.MaxPending
 		sequenced = min(max(r.timings.sequencedAt[slot], received), e.Now)

@@ -101,7 +101,7 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, conn *bus.Conn, m *wi
 
 // validateUnique is like validateFrame, for the reservation and the tokens of a get or a write that has passed it.
 func validateUnique(m *wire.Message) *wire.Message {
-	if m.Op < wire.Reserve && (m.Kind != wire.Get || m.Revision == 0) {
+	if shard.WritesUser(m.Op) && (m.Kind != wire.Get || m.Revision == 0) {
 		return nil
 	}
 
@@ -149,7 +149,7 @@ func validateShard(layout shard.Layout, m *wire.Message, isDirect bool) *wire.Me
 
 // validateDirect is like validateFrame, for what holds by construction in the writes of a gateway.
 func validateDirect(m *wire.Message, now int64) *wire.Message {
-	if m.Kind != wire.Write || m.Op >= wire.Reserve {
+	if m.Kind != wire.Write || !shard.WritesUser(m.Op) {
 		return nil
 	}
 

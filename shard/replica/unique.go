@@ -114,7 +114,7 @@ func onReserve(r *State, e *Event, out []Effect) []Effect {
 
 	current, basedOn := latestRecord(r, e)
 	entry := decideReservation(&e.Change, current)
-	if entry.Result >= shard.Missing {
+	if shard.IsRejection(entry.Result) {
 		holdBack(r, e, basedOn, shard.Reply{Result: entry.Result, Record: current, Touched: 1})
 		return out
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // writesUser reports whether an event asks to create, update, replace or delete a user.
-func writesUser(e *Event) bool { return e.Kind == WriteAsked && e.Change.Op < shard.Reserve }
+func writesUser(e *Event) bool { return e.Kind == WriteAsked && shard.WritesUser(e.Change.Op) }
 
 // onWrite decides the outcome of a new write on a serving leader, and gives it its place in the log. The rest of Step
 // replicates it, and responds once it is stored.
@@ -29,7 +29,7 @@ func onWrite(r *State, e *Event, out []Effect) []Effect {
 
 	// A rejected write changes nothing. But the rejection may be caused by a pending write, which could still be lost.
 	// So the response waits until the pending write is applied (invariant I4).
-	if result >= shard.Missing {
+	if shard.IsRejection(result) {
 		holdBack(r, e, basedOn, shard.Reply{Result: result, Record: record, Touched: 1})
 		return out
 	}
@@ -128,7 +128,7 @@ func replyToRetry(c *shard.Change, original *shard.Entry, merged string, touched
 func resultOf(op shard.Op, existed bool) shard.Result {
 	switch {
 	case op != shard.Replace:
-		return shard.Created + op - shard.Create
+		return shard.SuccessOf(op)
 	case existed:
 		return shard.Updated
 	}

@@ -228,7 +228,7 @@ func (w *simWorld) verifyWrites(s int, states []map[string]shard.Record, byReque
 func (w *simWorld) checkResponse(op *simOp, states []map[string]shard.Record,
 	byRequest map[shard.RequestID]uint64) uint64 {
 	at := op.reply.Record.LSN
-	if op.kind == opWrite && op.reply.Result <= shard.Deleted {
+	if op.kind == opWrite && !shard.IsRejection(op.reply.Result) {
 		if byRequest[op.change.Request] != at || at == 0 || at >= uint64(len(states)) {
 			w.fail("shard %d: an acknowledged write is not in the log at LSN %d: %+v", op.shard, at, op.change)
 		} else if result := outcome(&op.change, states[at-1][op.change.ID]); result != op.reply.Result {
@@ -271,5 +271,6 @@ func (w *simWorld) matchesState(op *simOp, state map[string]shard.Record) bool {
 		return exists == (op.reply.Result == shard.Found) && (!exists || current == op.reply.Record)
 	}
 	result := outcome(&op.change, current)
-	return result == op.reply.Result || result < shard.Deleted && isViolation(op.reply.Result)
+	storesUser := result == shard.Created || result == shard.Updated
+	return result == op.reply.Result || storesUser && isViolation(op.reply.Result)
 }

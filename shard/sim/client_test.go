@@ -436,7 +436,7 @@ func (w *simWorld) reply(n *simNode, t *simAttempt, reply shard.Reply) {
 		switch view := t.gate.views[op.shard]; {
 		case op.respondedAt != 0:
 		case w.plan.outage > 0 && w.now > t.sent+w.plan.outage/2: // ignore it: the client has retried since
-		case op.kind == opWrite && op.change.Op < shard.Reserve && reply.Result >= shard.Missing &&
+		case op.kind == opWrite && shard.WritesUser(op.change.Op) && shard.IsRejection(reply.Result) &&
 			w.mayStillExecute(t):
 			// Do not accept the rejection yet: another attempt of this write may have been applied, or may still be
 			// (rule R20).
@@ -480,7 +480,7 @@ func (w *simWorld) complete(op *simOp, reply shard.Reply) {
 	for _, m := range w.nodes {
 		op.ceil = max(op.ceil, m.disk.shards[op.shard].last, m.disk.shards[op.shard].suffix.End)
 	}
-	if op.kind <= opGet && reply.Result <= shard.Deleted {
+	if op.kind <= opGet && !shard.IsRejection(reply.Result) {
 		w.acked[op.shard] = max(w.acked[op.shard], reply.Record.LSN)
 	}
 	if w.plan.movable {

@@ -97,7 +97,7 @@ func (w *simWorld) checkHistories(initial []map[string]shard.Record) {
 			first[key] = stateOf(u)
 		}
 		a := modelOp{change: op.change, get: op.kind == opGet, open: op.respondedAt == 0, result: op.reply.Result}
-		if !a.open && a.result <= shard.Updated {
+		if !a.open && !shard.IsRejection(a.result) && a.result != shard.Deleted {
 			a.shown = stateOf(op.reply.Record)
 		}
 		until := op.respondedAt

@@ -154,7 +154,7 @@ func (w *simWorld) checkSnapshotWindow(n *simNode, s int) {
 	log := &n.replicas[s].Log
 
 	for _, op := range w.ops {
-		acked := op.kind == opWrite && op.shard == s && op.respondedAt > 0 && op.reply.Result <= shard.Deleted
+		acked := op.kind == opWrite && op.shard == s && op.respondedAt > 0 && !shard.IsRejection(op.reply.Result)
 		recent := w.now-op.invoked < shard.RememberFor/2
 		if w.writtenOff[s] != "" || !acked || !recent || op.former != nil || op.reply.Record.LSN > log.Submitted {
 			continue

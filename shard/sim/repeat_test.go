@@ -12,7 +12,7 @@ func (w *simWorld) repeat(op *simOp) {
 	for i := len(w.ops) - 1; i >= 0 && len(w.ops)%3 == 0; i-- {
 		former := w.ops[i]
 		if former.client != op.client || former.kind != opWrite || former.former != nil || former.respondedAt == 0 ||
-			former.reply.Result > shard.Deleted {
+			shard.IsRejection(former.reply.Result) {
 			continue
 		}
 		op.former, op.kind, op.shard, op.change = former, opWrite, former.shard, former.change

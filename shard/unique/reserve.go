@@ -50,7 +50,7 @@ func onReserved(job *Job, replies []shard.Reply) Next {
 		// A takeover also fails if the reservation was swept, or if it meets its own earlier attempt, as after a
 		// failover. Nobody has to be fenced then.
 		isFree := r.Token.Reservation == "" || slices.Equal(r.Owners, []string{job.user.ID})
-		if replies[i].Result < shard.Missing {
+		if !shard.IsRejection(replies[i].Result) {
 			job.tokens = append(job.tokens, r.Token)
 		} else if !isFree {
 			meetOwners(job, i, r)

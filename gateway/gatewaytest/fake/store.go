@@ -109,7 +109,7 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 	// A retry of a write, recognized by its request id, gets the original response.
 	if before := s.done[m.Request]; before != nil {
 		again := *before
-		if again.Result <= wire.Deleted && again.Result != resultOf(m.Op, again.Result != wire.Created) {
+		if !shard.IsRejection(again.Result) && again.Result != resultOf(m.Op, again.Result != wire.Created) {
 			return &wire.Message{Kind: wire.Outcome, Result: wire.Reused, Touched: 1}
 		}
 		return &again
@@ -213,7 +213,7 @@ func (s *Store) write(m *wire.Message, current wire.Record, exists bool) *wire.M
 func resultOf(op wire.Op, existed bool) wire.Result {
 	switch {
 	case op != wire.Replace:
-		return wire.Created + op - wire.Create
+		return shard.SuccessOf(op)
 	case existed:
 		return wire.Updated
 	}
