@@ -169,7 +169,7 @@ func eventBytes(dir string) (bytes uint64) {
 			continue
 		}
 
-		status, err := dev.QueryJSON[struct{ Events struct{ Bytes uint64 } }](addr, "STATUS")
+		status, err := dev.QueryStatus(addr)
 		if err != nil {
 			dev.Warn("cannot query %s for the size of its retained events: %v\n", name, err)
 		}

@@ -122,12 +122,9 @@ func checkNames(c cluster) error {
 
 // description is a node's responses to the text commands STATUS and NODES.
 type description struct {
-	status struct {
-		Node, Cluster string
-		Shards        int
-	}
-	nodes textapi.Nodes
-	err   error
+	status textapi.Status
+	nodes  textapi.Nodes
+	err    error
 }
 
 // discover asks the nodes of a URL about their cluster, until one responds or ctx ends.

@@ -9,6 +9,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard/admit"
 	"tandem/wire/host"
+	"tandem/wire/textapi"
 )
 
 // minThrottled is the least throttling in a second that is reported: three nodes' worth can use up a request's time.
@@ -19,7 +20,7 @@ const minThrottled = 80 * time.Millisecond
 func runBulkPace(node *bus.Node, storage *bus.Storage, root fs.FS) {
 	var duty admit.Duty
 	var flushes int       // see admit.CompactionShare
-	var throttled []int64 // see bus.CPU
+	var throttled []int64 // how many seconds ago the quota ran out, within the last minute
 	cpu := cgroup.Read(root)
 	seconds := time.Tick(time.Second)
 
@@ -32,7 +33,8 @@ func runBulkPace(node *bus.Node, storage *bus.Storage, root fs.FS) {
 		compactions := admit.CompactionShare(share, limit, flushes)
 		// Flushes do not yield to requests, because memory and the WAL would grow meanwhile.
 		rested := store.SetPauses(storage.DB, admit.Pause(limit, 1e6), admit.Pause(compactions, 1e6))
-		node.CPU.Store(&bus.CPU{Quota: cpu.Quota, Throttled: throttled, BulkShare: share, Rested: rested / 1e6})
+		node.CPU.Store(&textapi.CPU{Quota: cpu.Quota, ThrottledSecondsAgo: throttled, BulkShare: share,
+			RestedMs: time.Duration(rested).Milliseconds()})
 
 		select {
 		case <-storage.Waited:

@@ -104,7 +104,7 @@ func Follow(addrs []string) []string {
 
 	given := map[string]string{} // the entries of addrs, by node name
 	for _, addr := range addrs {
-		status, _ := dev.QueryJSON[struct{ Node string }](addr, "STATUS") // on failure the name is empty
+		status, _ := dev.QueryStatus(addr) // on failure the name is empty
 		given[status.Node] = addr
 	}
 
@@ -181,7 +181,7 @@ func launchJoining(p dev.Plan, s Step) (dev.Process, []string, error) {
 // node that is not a member of the cluster.
 func AwaitResponse(at Site, addr string) error {
 	for deadline := time.Now().Add(dev.StartLimit); ; time.Sleep(dev.PollInterval) {
-		status, err := dev.QueryJSON[struct{ Opening bool }](addr, "STATUS")
+		status, err := dev.QueryStatus(addr)
 		if err == nil && !status.Opening {
 			return nil
 		}

@@ -39,7 +39,7 @@ const (
 // returns the node that has the entry's role. If a query fails, it returns no targets. move is the zero value unless a
 // shard is moving.
 func observe(addr string) (targets map[string]textapi.Node, move textapi.Progress) {
-	status, _ := dev.QueryJSON[struct{ Raft struct{ Leader string } }](addr, "STATUS")
+	status, _ := dev.QueryStatus(addr)
 	listed, _ := dev.QueryJSON[textapi.Nodes](addr, "NODES")
 	op := listed.Operation
 	if op == nil {
@@ -50,7 +50,7 @@ func observe(addr string) (targets map[string]textapi.Node, move textapi.Progres
 	for _, node := range listed.Nodes {
 		nodes[node.Name] = node
 	}
-	raftLeader := nodes[status.Raft.Leader]
+	raftLeader := nodes[textapi.RaftLeader(&status)]
 
 	if joining := nodes[op.Joining]; op.Joining != "" && !joining.Member {
 		return map[string]textapi.Node{"join: node": joining, "join: Raft leader": raftLeader}, move

@@ -20,6 +20,7 @@ import (
 	"tandem/wire/host"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
+	"tandem/wire/textapi"
 )
 
 // ErrSession means that a connection to a node could not be established or was lost.
@@ -75,11 +76,7 @@ func discoverGreeting(address string) (shard.Greeting, error) {
 		return shard.Greeting{}, err
 	}
 
-	var status struct {
-		Cluster string
-		Ring    []string
-		Shards  int
-	}
+	var status textapi.Status
 	if err := json.Unmarshal([]byte(line), &status); err != nil {
 		return shard.Greeting{}, err
 	}

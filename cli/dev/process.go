@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"tandem/wire/host"
+	"tandem/wire/textapi"
 )
 
 // ErrProcess marks errors about a child process that failed to start, never became ready, or died.
@@ -113,7 +114,7 @@ func AwaitNode(ctx context.Context, p Process, addr string) error {
 			continue
 		}
 
-		var status struct{ Started bool }
+		var status textapi.Status
 		if json.Unmarshal([]byte(response), &status) == nil && status.Started {
 			return nil
 		}

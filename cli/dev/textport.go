@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"tandem/wire/textapi"
 )
 
 // CertsVariable is the environment variable that names a certificate directory made by "node certs init". If it is set,
@@ -74,4 +76,9 @@ func QueryJSON[T any](addr, command string) (T, error) {
 
 	err = json.Unmarshal([]byte(response), &value)
 	return value, err
+}
+
+// QueryStatus returns a node's response to STATUS.
+func QueryStatus(addr string) (textapi.Status, error) {
+	return QueryJSON[textapi.Status](addr, "STATUS")
 }

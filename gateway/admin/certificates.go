@@ -10,12 +10,6 @@ import (
 	"tandem/wire/certs"
 )
 
-// tlsStatus is what a node reports about TLS.
-type tlsStatus struct {
-	Open    string               // what unauthenticated clients could do to the node
-	Expires map[string]time.Time // from certs.Expiries
-}
-
 const renewAdvice = "run `tandem-node certs renew` and distribute the files, which needs no restart"
 
 // certificateKinds says what to call each kind of certificate, and how to renew it. The CA comes first, because no

@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/wire/textapi"
 )
 
 func TestExpiryIsAHintAndThenTheFirstProblem(t *testing.T) {
 	type dates = map[string]time.Time
 	day := func(n int) time.Time { return time.Date(2030, 1, n, 0, 0, 0, 0, time.UTC) }
 	report := func(name string, d dates) nodeReport {
-		return nodeReport{Status: nodeStatus{Node: name, TLS: tlsStatus{Expires: d}}}
+		return nodeReport{Status: textapi.Status{Node: name, TLS: textapi.TLS{Expires: d}}}
 	}
 
 	o := api.Overview{At: day(2), Nodes: []api.NodeOverview{{Name: "db-2", State: stateDead, BadCertificate: true}}}

@@ -190,7 +190,8 @@ func CheckAddress(survey NodeSurvey, request Change) string {
 	}
 
 	reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(survey.cluster, r.route.Name))
-	if reason == "" && r.status.Removed && request.Action == api.ActionSetAddress { // otherwise see renewJoiner
+	isRemoved := textapi.IsRemoved(&r.status) // for another action, renewJoiner gives such a node a new store
+	if reason == "" && isRemoved && request.Action == api.ActionSetAddress {
 		reason = "its data directory has left the cluster; start it with --join and an empty directory"
 	}
 	if r.err != nil {
@@ -220,7 +221,7 @@ func ReviewChange(survey NodeSurvey, request Change, dryRun textapi.ChangeResult
 		return plan, ""
 	}
 
-	if survey.newcomer.status.Removed {
+	if textapi.IsRemoved(&survey.newcomer.status) {
 		plan.Notes = append(plan.Notes, request.Name+" has left the cluster before, so it restarts with an empty store")
 	}
 

@@ -6,6 +6,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/wire/textapi"
 )
 
 // clockOffset returns how far a node's wall clock is ahead of ours, in ns, given its reading during a query that has
@@ -53,14 +54,15 @@ func clockFindings(process string, skew int64) []api.Finding {
 		"backups get wrong times, which restore --at needs")}
 }
 
-// standstill is the last time that a node's boot-time clock stood still, or zero.
-type standstill struct{ Milliseconds, SecondsAgo int64 }
-
 // standstillShownFor outlasts a weekend.
 const standstillShownFor = 72 * time.Hour
 
 // standstillHints reports a recent standstill. It is no finding, because it is over and leaves nothing to repair.
-func standstillHints(status nodeStatus) []string {
+func standstillHints(status textapi.Status) []string {
+	if status.ClockStood == nil {
+		return nil
+	}
+
 	lasted := time.Duration(status.ClockStood.Milliseconds) * time.Millisecond
 	ago := time.Duration(status.ClockStood.SecondsAgo) * time.Second
 	if lasted == 0 || ago > standstillShownFor {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/wire/textapi"
 )
 
 func TestWrongClocksAreNamed(t *testing.T) {
@@ -22,7 +23,7 @@ func TestWrongClocksAreNamed(t *testing.T) {
 		for i, offset := range offsets {
 			name := fmt.Sprint("db-", i)
 			o.Nodes = append(o.Nodes, api.NodeOverview{Name: name, State: stateLive})
-			reports = append(reports, nodeReport{Status: nodeStatus{Node: name}, ClockOffset: new(int64(offset))})
+			reports = append(reports, nodeReport{Status: textapi.Status{Node: name}, ClockOffset: new(int64(offset))})
 		}
 		addClockSkews(&o, reports)
 
@@ -42,9 +43,19 @@ func TestWrongClocksAreNamed(t *testing.T) {
 }
 
 func TestOnlyARecentStandstillIsShown(t *testing.T) {
-	for stood, want := range map[standstill]int{{}: 0, {400, 0}: 1, {400, 48 * 3600}: 1, {400, 96 * 3600}: 0} {
-		if got := standstillHints(nodeStatus{ClockStood: stood}); len(got) != want {
-			t.Errorf("%+v: got %q, want %d hints", stood, got, want)
+	const day = 24 * 3600
+	for name, c := range map[string]struct {
+		stood *textapi.Standstill
+		hints int
+	}{
+		"never":         {stood: nil, hints: 0},
+		"for no time":   {stood: &textapi.Standstill{}, hints: 0},
+		"just now":      {stood: &textapi.Standstill{Milliseconds: 400}, hints: 1},
+		"two days ago":  {stood: &textapi.Standstill{Milliseconds: 400, SecondsAgo: 2 * day}, hints: 1},
+		"four days ago": {stood: &textapi.Standstill{Milliseconds: 400, SecondsAgo: 4 * day}, hints: 0},
+	} {
+		if got := standstillHints(textapi.Status{ClockStood: c.stood}); len(got) != c.hints {
+			t.Errorf("%s: got %q, want %d hints", name, got, c.hints)
 		}
 	}
 }

@@ -5,24 +5,17 @@ import (
 	"slices"
 
 	"tandem/gateway/api"
+	"tandem/wire/textapi"
 )
 
-// droppedCopy is a copy of a shard that a node has set aside.
-type droppedCopy struct {
-	Path        string
-	Shard       int
-	SecondsLeft int64
-	Leftover    bool // nothing suggests that it has a write that the cluster lacks
-	LostWrites  bool // it certainly has some
-}
-
 // uncertainCopies returns a node's dropped copies that may or may not have lost writes.
-func uncertainCopies(status nodeStatus) []droppedCopy {
-	return slices.DeleteFunc(slices.Clone(status.SetAside), func(c droppedCopy) bool { return c.Leftover || c.LostWrites })
+func uncertainCopies(status textapi.Status) []textapi.AsideCopy {
+	isCertain := func(c textapi.AsideCopy) bool { return c.Leftover || c.LostWrites }
+	return slices.DeleteFunc(slices.Clone(status.SetAside), isCertain)
 }
 
 // lostWriteFindings reports each of a node's dropped copies that proves a loss.
-func lostWriteFindings(status nodeStatus) (findings []api.Finding) {
+func lostWriteFindings(status textapi.Status) (findings []api.Finding) {
 	for _, c := range status.SetAside {
 		if !c.LostWrites {
 			continue
@@ -54,7 +47,7 @@ func lostWriteNotes(survey NodeSurvey, leaving string) (notes []string) {
 }
 
 // leftoverNotes names a node's leftovers of lost shards. They were harmless only while those had their leaders.
-func leftoverNotes(status nodeStatus, lost []api.LostShard) (notes []string) {
+func leftoverNotes(status textapi.Status, lost []api.LostShard) (notes []string) {
 	for _, c := range status.SetAside {
 		if c.Leftover && slices.ContainsFunc(lost, func(s api.LostShard) bool { return s.Shard == c.Shard }) {
 			notes = append(notes, fmt.Sprintf("%s may have more users of shard %d: read them with "+
@@ -67,7 +60,7 @@ func leftoverNotes(status nodeStatus, lost []api.LostShard) (notes []string) {
 }
 
 // formerStoreHints names the stores that a node has set aside, because nothing else shows that one was replaced.
-func formerStoreHints(status nodeStatus) (hints []string) {
+func formerStoreHints(status textapi.Status) (hints []string) {
 	for _, path := range status.FormerStores {
 		hints = append(hints, fmt.Sprintf("%s keeps a former store, which is never purged: delete %s once the cluster is "+
 			"healthy and no user is missing", status.Node, path))

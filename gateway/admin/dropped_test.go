@@ -5,11 +5,12 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/wire/peer"
+	"tandem/wire/textapi"
 )
 
 func TestADroppedCopyIsReportedByItsWorth(t *testing.T) {
-	for c, hints := range map[droppedCopy]int{{}: 1, {Leftover: true}: 0, {LostWrites: true}: 0} {
-		status := nodeStatus{Node: "db-0", SetAside: []droppedCopy{c}}
+	for c, hints := range map[textapi.AsideCopy]int{{}: 1, {Leftover: true}: 0, {LostWrites: true}: 0} {
+		status := textapi.Status{Node: "db-0", SetAside: []textapi.AsideCopy{c}}
 		if got := droppedCopyHints(status); len(got) != hints {
 			t.Errorf("%+v: got the hints %q, want %d", c, got, hints)
 		}

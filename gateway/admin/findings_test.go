@@ -13,6 +13,7 @@ import (
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
 	"tandem/shard"
+	"tandem/wire/textapi"
 )
 
 func printedStatus(o api.Overview) string {
@@ -160,13 +161,13 @@ func TestEventsThatMayFillTheDiskAreReported(t *testing.T) {
 		`{"bytes":450,"room":400,"maxBytes":800}`: false,
 		`{"bytes":450,"room":400,"maxBytes":900}`: true,
 	} {
-		var status nodeStatus
+		var status textapi.Status
 		if err := json.Unmarshal([]byte(`{"events":`+events+`}`), &status); err != nil {
 			t.Fatal(err)
 		}
 
 		node := api.NodeOverview{Name: "db-0", State: stateLive, Disk: api.DiskStatus{Free: 500, Size: 1000},
-			Events: status.Events.EventSpace}
+			Events: eventSpace(status.Events)}
 		_, findings := diagnose(&api.Overview{Nodes: []api.NodeOverview{node}}, CopySurvey{}, nil)
 		if got := len(findings) == 1 && strings.Contains(findings[0].What, "retained events"); got != want {
 			t.Errorf("%s: got findings %v, want a warning: %v", events, findings, want)
@@ -198,16 +199,16 @@ func TestAdviceMatchesReason(t *testing.T) {
 		"a valid certificate":             {rejected(shard.OtherCertificate), 1},
 		"more than half of the nodes run": {shard.NodeStatus{}, 3},
 	} {
-		released := nodeStatus{Refused: c.status.Refused}
-		coded := nodeStatus{Refused: c.status.Refused, Cause: new(shard.CauseOf(c.status))}
+		released := textapi.Status{Refused: c.status.Refused}
+		coded := textapi.Status{Refused: c.status.Refused, Cause: new(shard.CauseOf(c.status))}
 		for _, check := range shard.NodeChecks(c.status) {
 			if check.Reason != "" {
-				released.Checks = append(released.Checks, api.CheckResult{Name: check.Name, Reason: check.Reason})
-				coded.Checks = append(coded.Checks, api.CheckResult{Name: check.Name, Reason: "reworded"})
+				released.Checks = append(released.Checks, textapi.CheckResult{Name: check.Name, Reason: check.Reason})
+				coded.Checks = append(coded.Checks, textapi.CheckResult{Name: check.Name, Reason: "reworded"})
 			}
 		}
 
-		for _, status := range []nodeStatus{released, coded} {
+		for _, status := range []textapi.Status{released, coded} {
 			set, reports := &router.ViewSet{}, make([]nodeReport, 3)
 			set.Topology.Slots = slices.Repeat([]shard.Slot{{Status: shard.SlotActive}}, 3)
 			for i := range c.nodes {
@@ -242,12 +243,12 @@ func TestAFormerStoreIsReportedOnce(t *testing.T) {
 		{"node db-2", "lease: …", nil, []string{"--lease", "checks below", "directory away"}},
 	} {
 		reports := []nodeReport{
-			{Status: nodeStatus{Ready: true, Refused: map[string]string{c.peer: c.rejection},
-				Checks: []api.CheckResult{{Name: "peers"}}}},
-			{Status: nodeStatus{Ready: true}},
-			{Status: nodeStatus{Node: "db-2", Cause: new(shard.CauseReplaced), LeftOut: c.leftOut,
+			{Status: textapi.Status{Ready: true, Refused: map[string]string{c.peer: c.rejection},
+				Checks: []textapi.CheckResult{{Name: "peers"}}}},
+			{Status: textapi.Status{Ready: true}},
+			{Status: textapi.Status{Node: "db-2", Cause: new(shard.CauseReplaced), LeftOut: c.leftOut,
 				Refused: map[string]string{"to node db-0": "store: …"},
-				Checks:  []api.CheckResult{{Name: "views"}, {Name: "shards"}, {Name: "peers"}}}},
+				Checks:  []textapi.CheckResult{{Name: "views"}, {Name: "shards"}, {Name: "peers"}}}},
 		}
 		nodes := describeNodes(set, slices.Repeat([]api.NodeHealth{{Up: true}}, 3), reports)
 		_, got := diagnose(&api.Overview{Nodes: nodes}, CopySurvey{}, nil)
@@ -275,8 +276,9 @@ func TestNoFormerStoreIsEmptiedWhileAShardIsDown(t *testing.T) {
 func TestAConnectedLeaderNeedNotServe(t *testing.T) {
 	set := &router.ViewSet{Nodes: make([]router.Node, 2), Views: []shard.View{{Backup: 1, InSync: true}}}
 	for name, leader := range map[string]nodeReport{
-		"no replica":    {},
-		"a new store":   {Status: nodeStatus{Cause: new(shard.CauseNoMember)}, Shards: []replicaStatus{{Role: "leader"}}},
+		"no replica": {},
+		"a new store": {Status: textapi.Status{Cause: new(shard.CauseNoMember)},
+			Shards: []replicaStatus{{Role: "leader"}}},
 		"a former role": {Shards: []replicaStatus{{Role: "backup", Stalled: true}}},
 	} {
 		if describeShards(set, []api.NodeHealth{{Up: true}}, []nodeReport{leader, {}})[0].Served {

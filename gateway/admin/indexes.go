@@ -45,7 +45,7 @@ type IndexReport struct {
 	Unique textapi.UniqueList // empty if the node's release has no constraints
 	Sample textapi.IndexSample
 
-	status nodeStatus
+	status textapi.Status
 	slot   shard.Slot
 	err    error
 

@@ -14,16 +14,6 @@ const (
 	coincideWithin = 2 // seconds
 )
 
-// delayStatus says when in the last minute a process waited long for a CPU, and for a disk sync (see delays.Log).
-// Earlier releases report neither.
-type delayStatus struct{ CPUSecondsAgo, DiskSecondsAgo []int64 }
-
-// cpuStatus is a node's CPU quota, and when in the last minute it was throttled.
-type cpuStatus struct {
-	Quota               float64
-	ThrottledSecondsAgo []int64
-}
-
 // lateHints says why requests are late, if the machines are the cause. late and gatewayWaits say how many seconds ago
 // requests were late, and this gateway waited long for a CPU. These are hints, not findings: the cluster is intact.
 func lateHints(late, gatewayWaits []int64, reports []nodeReport) (hints []string) {

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"tandem/wire/textapi"
 )
 
 func TestLateRequestsAreBlamedOnlyOnRepeatedDelaysAtTheSameTime(t *testing.T) {
@@ -37,7 +39,7 @@ func TestLateRequestsAreBlamedOnlyOnRepeatedDelaysAtTheSameTime(t *testing.T) {
 			late: []int64{0, 1, 2, 3, 4}, gateway: []int64{1}},
 		{name: "one failover on a busy machine", status: `"delays": {"cpuSecondsAgo": [0, 1, 2, 3]}`, late: []int64{1}},
 	} {
-		reports := []nodeReport{{Status: nodeStatus{Node: "db-0"}}, {}, {Err: errNotSent}}
+		reports := []nodeReport{{Status: textapi.Status{Node: "db-0"}}, {}, {Err: errNotSent}}
 		if err := json.Unmarshal([]byte(`{"node": "db-1", `+c.status+"}"), &reports[1].Status); err != nil {
 			t.Fatal(err)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/wire/textapi"
 )
 
 // noRecoveredAdvice is for left-out stores without the cluster that has left them out. They may be all that there is.
@@ -16,7 +17,8 @@ const noRecoveredAdvice = "keep every data directory, and start the nodes that w
 // know that another one has got its store meanwhile.
 func isLeftOut(name string, reports []nodeReport) bool {
 	return slices.ContainsFunc(reports, func(r nodeReport) bool {
-		return slices.Contains(r.Status.LeftOut, name) && (r.Status.Raft.Leader != "" || r.Status.Node == name)
+		isInformed := textapi.RaftLeader(&r.Status) != "" || r.Status.Node == name
+		return isInformed && slices.Contains(r.Status.LeftOut, name)
 	})
 }
 

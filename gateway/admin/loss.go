@@ -33,7 +33,7 @@ type CopySurvey struct {
 type copyReport struct {
 	textapi.Copies
 	route    peer.Route
-	status   nodeStatus
+	status   textapi.Status
 	outdated bool // the node's release lacks the command
 }
 

@@ -9,6 +9,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/internal/shell"
 	"tandem/shard"
+	"tandem/wire/textapi"
 )
 
 const (
@@ -154,7 +155,7 @@ func absentWith(v Verdict, health shard.CopyHealth) (names []string) {
 }
 
 // droppedCopyHints points to the copies that a node has set aside. They cannot lead, but may have lost users.
-func droppedCopyHints(status nodeStatus) []string {
+func droppedCopyHints(status textapi.Status) []string {
 	copies := uncertainCopies(status)
 	if len(copies) == 0 {
 		return nil

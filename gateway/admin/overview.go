@@ -16,6 +16,7 @@ import (
 	"tandem/wire/certs"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
+	"tandem/wire/textapi"
 )
 
 const (
@@ -92,8 +93,8 @@ func listExposures(monitor *Monitor, slots []shard.Slot, reports []nodeReport) [
 		exposures = append(exposures, "this gateway: "+monitor.exposure)
 	}
 	for i, slot := range slots {
-		if open := reports[i].Status.TLS.Open; open != "" {
-			exposures = append(exposures, slot.Name+": "+open)
+		if open := reports[i].Status.TLS.Open; open != nil && *open != "" {
+			exposures = append(exposures, slot.Name+": "+*open)
 		}
 	}
 	return exposures
@@ -122,14 +123,14 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 			Build:         report.Status.Build,
 			Leads:         report.Status.Leads,
 			Backs:         report.Status.Backs,
-			Disk:          report.Status.Disk,
-			Events:        report.Status.Events.EventSpace,
+			Disk:          api.DiskStatus(report.Status.Disk),
+			Events:        eventSpace(report.Status.Events),
 			FailingChecks: []api.CheckResult{},
-			OneReplica:    report.Status.OneReplica,
-			Usage:         report.Status.Usage,
+			OneReplica:    (*api.OneReplicaStatus)(report.Status.OneReplica),
+			Usage:         (*api.NodeUsage)(report.Status.Usage),
 			Cause:         causeOf(report.Status),
 			LeftOut:       isLeftOut(slot.Name, reports),
-			Forked:        report.Status.Forked,
+			Forked:        textapi.IsForked(&report.Status),
 
 			BadCertificate: links[i].Mismatch == shard.OtherCertificate || mismatch.In == shard.OtherCertificate,
 		}
@@ -159,7 +160,7 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 		for _, check := range report.Status.Checks {
 			if !check.OK && !repeats[check.Name] {
 				check.Reason = withoutOfflineAdvice(check.Reason)
-				n.FailingChecks = append(n.FailingChecks, check)
+				n.FailingChecks = append(n.FailingChecks, api.CheckResult(check))
 			}
 			if !check.OK && check.Name == "data" {
 				break // the other checks fail only as a consequence
@@ -182,6 +183,10 @@ func describeNodes(set *router.ViewSet, links []api.NodeHealth, reports []nodeRe
 		nodes = append(nodes, n)
 	}
 	return nodes
+}
+
+func eventSpace(events textapi.Events) api.EventSpace {
+	return api.EventSpace{Bytes: events.Bytes, MaxBytes: events.MaxBytes, Room: events.Room}
 }
 
 // markStandby sets the state of a node without replicas to stateStandby. A joining node keeps its state if it has a

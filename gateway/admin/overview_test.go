@@ -13,6 +13,7 @@ import (
 	"tandem/shard"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
+	"tandem/wire/textapi"
 )
 
 func TestStatusMarksAPartialUserCount(t *testing.T) {
@@ -126,7 +127,11 @@ func TestNodesWithoutReplicasRaiseOnlyRealAlarms(t *testing.T) {
 		"leaves a bad disk":   {"leaving", stateSuspect, check("disk", "hangs"), "", api.HealthOK},
 	} {
 		n := api.NodeOverview{Name: "db-3", Membership: c.membership, State: c.state, FailingChecks: c.checks}
-		n.Cause = causeOf(nodeStatus{Checks: c.checks})
+		var status textapi.Status
+		for _, failing := range c.checks {
+			status.Checks = append(status.Checks, textapi.CheckResult(failing))
+		}
+		n.Cause = causeOf(status)
 		markStandby(&n, api.NodeHealth{Mismatch: c.mismatch})
 
 		health, findings := diagnose(&api.Overview{Nodes: []api.NodeOverview{{Name: "db-0", State: stateLive}, n}}, CopySurvey{}, nil)
@@ -158,7 +163,7 @@ func TestLearnerIsNeitherABackupNorCounted(t *testing.T) {
 }
 
 func TestEachWaitingNodeGetsOneHint(t *testing.T) {
-	report := nodeReport{Status: nodeStatus{Refused: map[string]string{"node db-5": "shards: another number"}}}
+	report := nodeReport{Status: textapi.Status{Refused: map[string]string{"node db-5": "shards: another number"}}}
 	for _, name := range []string{"db-3", "added", "not a name"} {
 		joiner := shard.Greeting{Role: shard.RoleNode, Name: name, Ring: shard.JoiningRing}
 		_, report.Status.Refused["node "+name] = shard.Fits(shard.Greeting{Role: shard.RoleNode}, joiner, "")

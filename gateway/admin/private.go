@@ -19,7 +19,7 @@ type PrivateSurvey struct {
 
 // privateReply holds a node's responses.
 type privateReply struct {
-	status nodeStatus
+	status textapi.Status
 	list   textapi.PrivateList
 	err    error
 }

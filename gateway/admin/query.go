@@ -12,7 +12,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/gateway/api"
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/wire/certs"
@@ -112,51 +111,13 @@ func expectedOccupant(cluster Cluster, name string) shard.Occupant {
 
 // nodeReport holds a node's responses to STATUS, SHARDS, REPAIR and UNIQUE LIST, or the reason why there are none.
 type nodeReport struct {
-	Status  nodeStatus
+	Status  textapi.Status
 	Shards  []replicaStatus
 	Repairs []repairStatus
 	Unique  textapi.UniqueList
 	Err     error
 
 	ClockOffset *int64 // from clockOffset
-}
-
-// nodeStatus is the part of the STATUS response that this package uses.
-type nodeStatus struct {
-	Node, Cluster, Incarnation string
-	Shards                     int
-	FreeBytes                  *uint64
-	Removed, Opening, Forked   bool
-	LeftOut                    []string // the nodes that a recovery has left out, as far as this one knows
-	Raft                       struct{ Leader string }
-	Zone                       string
-	Placement                  textapi.Placement
-	Ring                       []string
-	Healing                    []textapi.Healing
-
-	Time         time.Time // the node's wall clock
-	CPU          cpuStatus
-	Delays       delayStatus
-	ClockStood   standstill
-	Started      bool
-	Ready        bool
-	Build        string
-	Leads, Backs int
-	Cause        *shard.Cause // nil if the node runs a release that does not report it
-	Checks       []api.CheckResult
-	Disk         api.DiskStatus
-	TLS          tlsStatus
-	OneReplica   *api.OneReplicaStatus // nil if the node runs a release that does not report it
-	Usage        *api.NodeUsage        // likewise
-	SetAside     []droppedCopy
-	FormerStores []string
-	Witness      struct{ Shards []suffixStatus }
-	Refused      map[string]string // by the peer's role and name: the mismatch's code, a colon, and a text
-	Settings     map[string]string // by flag: those that should be the same on every node
-	Events       struct {          // absent if the node keeps no events, or is still starting
-		Retention string
-		api.EventSpace
-	}
 }
 
 // replicaStatus is an element of the SHARDS response.
@@ -177,13 +138,6 @@ type replicaStatus struct {
 	Replication, Witness string
 	Since                time.Time
 	WhyAlone, NoTakeover string
-}
-
-// suffixStatus describes a shard for which a node is the witness, storing the writes that the shard's backup lacks.
-type suffixStatus struct {
-	Shard int
-	Epoch uint64
-	Since time.Time
 }
 
 // repairStatus is an element of the REPAIR response.

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"tandem/shard"
+	"tandem/wire/textapi"
 )
 
 // releasedPhrases has the phrases that stand for causes in the reports of releases that send no codes.
@@ -17,7 +18,7 @@ var releasedPhrases = []struct {
 }
 
 // causeOf returns the cause that a node reports, or else the one that an earlier release's phrases stand for.
-func causeOf(status nodeStatus) shard.Cause {
+func causeOf(status textapi.Status) shard.Cause {
 	if status.Cause != nil {
 		return *status.Cause
 	}

@@ -52,7 +52,7 @@ type memberReport struct {
 	err      error  // why the node did not respond
 	rejected string // the node's error in response to NODES
 
-	status   nodeStatus
+	status   textapi.Status
 	nodes    textapi.Nodes
 	replicas []replicaStatus
 	moves    []textapi.Progress
@@ -185,7 +185,7 @@ func isSilent(err error) bool {
 	return err != nil && !isMisfit && !errors.Is(err, errNotNode)
 }
 
-func occupant(s nodeStatus) shard.Occupant {
+func occupant(s textapi.Status) shard.Occupant {
 	return shard.Occupant{Name: s.Node, Cluster: s.Cluster, Incarnation: s.Incarnation, Shards: s.Shards}
 }
 

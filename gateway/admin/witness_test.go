@@ -9,6 +9,7 @@ import (
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/wire/textapi"
 )
 
 // The status explains each state of a shard that db-0 leads in epoch 5, while its backup db-1 is out of sync.
@@ -27,7 +28,7 @@ func TestStatusShowsWitnesses(t *testing.T) {
 	stranded.NoTakeover = shard.WhyNoTakeover(shard.LogDiverged)
 	outdated.Epoch = 4
 	witness := nodeReport{}
-	witness.Status.Witness.Shards = []suffixStatus{{Epoch: 5, Since: since}}
+	witness.Status.Witness.Shards = []textapi.Suffix{{Epoch: 5, Since: since}}
 
 	for name, c := range map[string]struct {
 		reports             [3]nodeReport

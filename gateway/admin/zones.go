@@ -10,8 +10,8 @@ import (
 // latestZones returns the report of the node that has the most recent cluster state.
 func latestZones(reports []nodeReport) (latest textapi.Placement) {
 	for _, r := range reports {
-		if r.Status.Placement.Index > latest.Index {
-			latest = r.Status.Placement
+		if p := r.Status.Placement; p != nil && p.Index > latest.Index {
+			latest = *p
 		}
 	}
 

@@ -8,6 +8,7 @@ import (
 	"tandem/node/status"
 	"tandem/shard"
 	"tandem/shard/healing"
+	"tandem/wire/textapi"
 )
 
 // healingSurvey is what the nodes that respond have reported.
@@ -18,11 +19,9 @@ type healingSurvey struct {
 	errs     [shard.MaxNodes]error // by node: why its report, with the sizes of its shards, is missing
 }
 
-// nodeReport has the parts of a node's STATUS and SHARDS that healing needs.
+// nodeReport has a node's responses to STATUS and SHARDS, or the reason why there are none.
 type nodeReport struct {
-	Room    *int64
-	Witness struct{ Pressed []int }
-
+	status   textapi.Status
 	replicas []status.Replica
 	err      error
 }
@@ -48,10 +47,10 @@ func surveyNodes(wiring *bus.Wiring, slots []shard.Slot, responding []bool) heal
 			survey.errs[node] = fmt.Errorf("cannot query %s: %w", slots[node].Name, report.err)
 			continue
 		}
-		if report.Room != nil {
-			survey.Room[node] = *report.Room
+		if report.status.Room != nil {
+			survey.Room[node] = *report.status.Room
 		}
-		survey.pressed = append(survey.pressed, report.Witness.Pressed...)
+		survey.pressed = append(survey.pressed, report.status.Witness.Pressed...)
 
 		for _, r := range report.replicas {
 			if r.Role == bus.RoleNames[true] {
@@ -64,16 +63,17 @@ func surveyNodes(wiring *bus.Wiring, slots []shard.Slot, responding []bool) heal
 	return survey
 }
 
-// queryNode fills in a node's report. This node does not dial itself, because its address may work only for others.
+// queryNode fills in a node's report. This node does not dial itself, because its address may work only for others. It
+// fills in just the parts of its own status that healing needs.
 func queryNode(wiring *bus.Wiring, slot shard.Slot, report *nodeReport, done func()) {
 	defer done()
 
 	if slot.Name != wiring.Config.Name {
-		report.err = bus.QueryPeer(wiring, slot, report, &report.replicas)
+		report.status, report.err = bus.QueryPeer(wiring, slot, &report.replicas)
 		return
 	}
 
-	report.Room = new(bus.Room(&wiring.Storage))
-	report.Witness.Pressed = *wiring.Pressed.Load()
+	report.status.Room = new(bus.Room(&wiring.Storage))
+	report.status.Witness.Pressed = *wiring.Pressed.Load()
 	report.replicas = withSizes(wiring.DB, status.Replicas(&wiring.Node, &wiring.Replicas))
 }

@@ -8,6 +8,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/wire/textapi"
 )
 
 // Replicas holds the channels of all replica loops.
@@ -211,7 +212,7 @@ type ReplicaInfo struct {
 	Reserved   uint64 // number of reservations
 	Unwritten  uint64 // size in bytes of the writes that RocksDB does not have yet
 	Indexes    index.State
-	Requests   RequestCounts
+	Requests   textapi.RequestCounts
 	ViewCounts ViewCounts
 	Now        int64    // when the report was made, in ns on the node's clock
 	DB         store.DB // a store handle with the shard's current column family
@@ -250,16 +251,6 @@ func InspectReplica(replicas *Replicas, s int) (info ReplicaInfo, ok bool) {
 	}
 
 	return ReplicaInfo{}, false
-}
-
-// RequestCounts counts the requests that a replica has served since start-up. A count or list request is counted once
-// by each replica that it queries.
-type RequestCounts struct {
-	Get    uint64 `json:"get"`
-	Write  uint64 `json:"write"`
-	Count  uint64 `json:"count"`
-	List   uint64 `json:"list"`
-	Append uint64 `json:"append"`
 }
 
 // ViewCounts counts a replica's lost leases and view changes since start-up.

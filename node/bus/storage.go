@@ -229,7 +229,7 @@ type DiskStats struct {
 // Each reply channel that is sent on them must have a buffer of one.
 type Purges struct {
 	Requests chan PurgeRequest
-	Status   *atomic.Pointer[PurgeStatus] // published by the purge loop, so STATUS never waits for the disk
+	Status   *atomic.Pointer[textapi.PurgeStatus] // published by the purge loop, so STATUS never waits for the disk
 	// Retire tells the pruning loop not to reuse the file of any existing WAL segment; see SealWAL.
 	Retire chan chan<- error
 	Seal   chan chan<- uint64 // tells the WAL loop to close its current segment; see SealWAL
@@ -239,7 +239,7 @@ type Purges struct {
 func NewPurges() Purges {
 	return Purges{
 		Requests: make(chan PurgeRequest),
-		Status:   published(&PurgeStatus{}),
+		Status:   published(&textapi.PurgeStatus{}),
 		Retire:   make(chan chan<- error),
 		Seal:     make(chan chan<- uint64),
 	}
@@ -259,15 +259,8 @@ type PurgeReport struct {
 	NotCovered []string `json:"notCovered,omitempty"` // data that purges skip, and that may contain deleted users
 }
 
-// PurgeStatus is the purge section of STATUS.
-type PurgeStatus struct {
-	PurgedUpTo time.Time `json:"purgedUpTo,omitzero"` // no file holds data deleted before this time
-	Step       string    `json:"step,omitempty"`      // current step of the running purge
-	Error      string    `json:"error,omitempty"`     // why the last purge failed
-}
-
 // QueryPurgeStatus returns the current purge status.
-func QueryPurgeStatus(storage *Storage) PurgeStatus {
+func QueryPurgeStatus(storage *Storage) textapi.PurgeStatus {
 	return *storage.Purges.Status.Load()
 }
 

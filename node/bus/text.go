@@ -8,6 +8,7 @@ import (
 
 	"tandem/shard"
 	"tandem/wire/peer"
+	"tandem/wire/textapi"
 )
 
 // textTimeout is how long another node may take to accept a connection, and then to respond.
@@ -15,13 +16,13 @@ const textTimeout = time.Second
 
 var errNotPeer = errors.New("the process at its address is not that member of the cluster")
 
-// QueryPeer decodes a peer's response to STATUS into status and, unless shards is nil, that to SHARDS into shards.
-func QueryPeer(wiring *Wiring, slot shard.Slot, status, shards any) error {
+// QueryPeer returns a peer's response to STATUS. Unless shards is nil, it also decodes the response to SHARDS into it.
+func QueryPeer(wiring *Wiring, slot shard.Slot, shards any) (textapi.Status, error) {
 	route := peer.RouteTo(wiring.Book, slot)
 	conn := peer.Reach(route.Names, textTimeout, slot.Name, wiring.Certs)
 	if conn.Err != nil {
 		peer.RouteFailed(wiring.Book, route)
-		return conn.Err
+		return textapi.Status{}, conn.Err
 	}
 	defer conn.Raw.Close()
 
@@ -30,26 +31,22 @@ func QueryPeer(wiring *Wiring, slot shard.Slot, status, shards any) error {
 	lines := json.NewDecoder(conn.In)
 
 	var line json.RawMessage
-	var found struct {
-		Node, Cluster string
-		Shards        int
-		Removed       bool
-	}
-	err := lines.Decode(&line)
-	_ = json.Unmarshal(line, &found) // any other response names no node
-	sameCluster := found.Cluster == wiring.Config.Cluster && found.Shards == wiring.Layout.Shards
-	if err == nil && (found.Node != slot.Name || !sameCluster || found.Removed) {
-		err = errNotPeer
-	}
-	if err != nil {
+	if err := lines.Decode(&line); err != nil {
 		peer.RouteFailed(wiring.Book, route)
-		return err
+		return textapi.Status{}, err
 	}
 
-	if shards != nil {
-		_, _ = io.WriteString(conn.Raw, "SHARDS\n")
-		err = lines.Decode(shards)
+	var status textapi.Status
+	malformed := json.Unmarshal(line, &status) // a response that is no status names no node
+	sameCluster := status.Cluster == wiring.Config.Cluster && status.Shards == wiring.Layout.Shards
+	if status.Node != slot.Name || !sameCluster || textapi.IsRemoved(&status) {
+		peer.RouteFailed(wiring.Book, route)
+		return textapi.Status{}, errNotPeer
+	}
+	if malformed != nil || shards == nil {
+		return status, malformed
 	}
 
-	return errors.Join(err, json.Unmarshal(line, status))
+	_, _ = io.WriteString(conn.Raw, "SHARDS\n")
+	return status, lines.Decode(shards)
 }

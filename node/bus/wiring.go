@@ -67,7 +67,7 @@ type Node struct {
 	InsecureReason string
 	Events         WatchHub // events for WATCH clients
 
-	OneReplica chan chan<- OneReplicaStatus // queries how long shards have had no in-sync backup
+	OneReplica chan chan<- textapi.OneReplica // queries how long shards have had no in-sync backup
 
 	Sweeps chan SweepRequest // to reserve.RunSweeper
 
@@ -93,7 +93,7 @@ type Node struct {
 	CPUWaits    *atomic.Pointer[delays.Log]    // see delays.WatchCPU
 	Walks       *atomic.Pointer[[]Walk]        // this node's part in the current checks of unique constraints
 
-	CPU     *atomic.Pointer[CPU]
+	CPU     *atomic.Pointer[textapi.CPU]
 	Healing *atomic.Pointer[[]textapi.Healing] // empty unless this node is the Raft leader
 	Blocked *atomic.Pointer[[]int]             // see views.Event
 	// Pressed lists the shards for which this node, as their witness, has reached half of a limit. A shard stays listed
@@ -157,7 +157,7 @@ func NewWiring(node Node) *Wiring {
 	node.Sweeps = make(chan SweepRequest)
 	node.Blocked = published(new([]int))
 	node.Healing = published(new([]textapi.Healing))
-	node.CPU = published(&CPU{BulkShare: 1})
+	node.CPU = published(&textapi.CPU{BulkShare: 1})
 	node.CPUWaits = published(&delays.Log{})
 	node.Pressed = published(new([]int))
 	node.Walks = published(new([]Walk))
@@ -179,7 +179,7 @@ func NewWiring(node Node) *Wiring {
 	node.Origin = published(&Origin{Known: make(chan struct{})})
 	node.SlowRequest = published(new(c.SlowRequest))
 
-	node.OneReplica = make(chan chan<- OneReplicaStatus)
+	node.OneReplica = make(chan chan<- textapi.OneReplica)
 	node.StartError = published(new(""))
 	node.Opened = make(chan struct{})
 	node.Serving = make(chan struct{})
@@ -270,17 +270,8 @@ func SlowRequestThreshold(node *Node) time.Duration {
 	return *node.SlowRequest.Load()
 }
 
-// OneReplicaStatus reports, for STATUS and the metrics, how long shards have had no in-sync backup; see
-// shard.OneReplica.
-type OneReplicaStatus struct {
-	Since           time.Time `json:"since"` // when counting began; it changes when the node restarts
-	ObservedSeconds float64   `json:"observedSeconds"`
-	Seconds         float64   `json:"seconds"`
-	LedShardSeconds float64   `json:"ledShardSeconds"`
-}
-
 // QueryOneReplica returns how long shards have had no in-sync backup. It asks leadership.RunBroadcast, which owns the
 // counters.
-func QueryOneReplica(node *Node) OneReplicaStatus {
+func QueryOneReplica(node *Node) textapi.OneReplica {
 	return Query(node.OneReplica)
 }

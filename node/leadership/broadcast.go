@@ -11,6 +11,7 @@ import (
 	"tandem/wire"
 	"tandem/wire/host"
 	"tandem/wire/peer"
+	"tandem/wire/textapi"
 )
 
 // RunBroadcast sends the views and the topology (the nodes and the placement of shards) to each gateway when it
@@ -95,8 +96,8 @@ func viewsFrame(state *views.State, version uint64) *wire.Message {
 	return frame
 }
 
-func oneReplicaStatus(counters shard.OneReplica, since time.Time) bus.OneReplicaStatus {
-	return bus.OneReplicaStatus{
+func oneReplicaStatus(counters shard.OneReplica, since time.Time) textapi.OneReplica {
+	return textapi.OneReplica{
 		Since:           since.UTC(),
 		ObservedSeconds: time.Duration(counters.Observed).Seconds(),
 		Seconds:         time.Duration(counters.Any).Seconds(),

@@ -12,6 +12,7 @@ import (
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/wire/host"
+	"tandem/wire/textapi"
 )
 
 const (
@@ -138,14 +139,12 @@ func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers,
 // from a frozen one, because neither responds to a handshake.
 func watchOpening(wiring *bus.Wiring, peer int, slot shard.Slot, done <-chan struct{}) {
 	for ended := false; !ended; ended = host.Await(done, links.MaxRedialDelay) {
-		var status struct {
-			Opening bool
-			Cause   shard.Cause
-		}
+		var status textapi.Status
 		if !bus.Connected(&wiring.Peers, peer) {
-			_ = bus.QueryPeer(wiring, slot, &status, nil) // a peer that does not respond is not opening
+			status, _ = bus.QueryPeer(wiring, slot, nil) // a peer that does not respond is not opening
 		}
-		wiring.Replaying[peer].Store(new(status.Opening && status.Cause == ""))
+		isStuck := status.Cause != nil && *status.Cause != ""
+		wiring.Replaying[peer].Store(new(status.Opening && !isStuck))
 	}
 }
 

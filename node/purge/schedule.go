@@ -8,6 +8,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/wire/textapi"
 )
 
 const (
@@ -34,7 +35,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 	last := started.Add(record.Since.Sub(started)) // on the monotonic clock, so that no jump moves the next purge
 
 	var requested []requestedPurge
-	var status bus.PurgeStatus
+	var status textapi.PurgeStatus
 	var began, failed time.Time
 	var round int
 	var running bool

@@ -100,14 +100,8 @@ func queryRetentions(wiring *bus.Wiring) []shard.Retention {
 // queryRetention sends a node's retention to results, if the node is serving. It uses the text command STATUS, which
 // earlier releases answer too.
 func queryRetention(wiring *bus.Wiring, slot shard.Slot, results chan<- shard.Retention) {
-	var status struct {
-		Started bool
-		Events  struct { // absent if the node keeps no events
-			Retention string
-			MaxBytes  uint64
-		}
-	}
-	if bus.QueryPeer(wiring, slot, &status, nil) != nil {
+	status, err := bus.QueryPeer(wiring, slot, nil)
+	if err != nil {
 		return
 	}
 

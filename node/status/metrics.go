@@ -16,6 +16,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/wire/proc"
+	"tandem/wire/textapi"
 )
 
 // scrape is the state that the loops report for one scrape. Until the node serves, only wiring and checks are set.
@@ -29,10 +30,10 @@ type scrape struct {
 	room     int64
 	conns    bus.ConnStats
 	repairs  []Repair
-	witness  Witness
+	witness  textapi.Witness
 
-	oneReplica bus.OneReplicaStatus
-	requests   bus.RequestCounts
+	oneReplica textapi.OneReplica
+	requests   textapi.RequestCounts
 	viewCounts bus.ViewCounts
 }
 

@@ -9,11 +9,15 @@ import (
 
 // READY and STATUS report the result of each check, as the gateway's /readyz does.
 func TestReadinessListsEveryCheck(t *testing.T) {
-	got, err := json.Marshal(Readiness{"db-0", false, CheckResults([]shard.Check{{Name: "data"},
-		{Name: "disk", Reason: "it is full"}})})
+	checks := []shard.Check{{Name: "data"}, {Name: "disk", Reason: "it is full"}}
+	got, err := json.Marshal(Readiness{Node: "db-0", Ready: false, Checks: CheckResults(checks)})
+	if err != nil {
+		t.Fatal(err)
+	}
+
 	want := `{"node":"db-0","ready":false,"checks":[{"name":"data","ok":true},` +
 		`{"name":"disk","ok":false,"reason":"it is full"}]}`
-	if err != nil || string(got) != want {
-		t.Errorf("got %s, %v; want %s", got, err, want)
+	if string(got) != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

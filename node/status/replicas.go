@@ -12,6 +12,7 @@ import (
 	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/shard/views"
+	"tandem/wire/textapi"
 )
 
 // Replica is the status of a local replica, as SHARDS reports it.
@@ -52,11 +53,11 @@ type Replica struct {
 	Indexes     map[string]ReplicaIndex `json:"-"` // by name; a field index only if it has records
 	IndexFaults uint64                  `json:"-"` // how often an index was found to differ from the users
 
-	Unwritten  uint64            `json:"-"`
-	Requests   bus.RequestCounts `json:"-"`
-	ViewCounts bus.ViewCounts    `json:"-"`
-	State      replica.State     `json:"-"`
-	now        int64             // when State was taken, in ns on the node's clock
+	Unwritten  uint64                `json:"-"`
+	Requests   textapi.RequestCounts `json:"-"`
+	ViewCounts bus.ViewCounts        `json:"-"`
+	State      replica.State         `json:"-"`
+	now        int64                 // when State was taken, in ns on the node's clock
 }
 
 // unknownRole is the role of a replica until the node has learned the views.
@@ -145,7 +146,7 @@ func backupLag(r *replica.State, lastReported uint64) uint64 {
 
 // Totals returns the node's counts since start-up. They include the replicas that have moved away, so that they never
 // decrease.
-func Totals(handles *bus.Replicas) (requests bus.RequestCounts, views bus.ViewCounts) {
+func Totals(handles *bus.Replicas) (requests textapi.RequestCounts, views bus.ViewCounts) {
 	for _, loop := range handles.Loops {
 		for _, info := range bus.Query(loop.Inspect) {
 			requests = AddCounts(requests, info.Requests)
@@ -161,8 +162,8 @@ func Totals(handles *bus.Replicas) (requests bus.RequestCounts, views bus.ViewCo
 }
 
 // AddCounts returns the sum of two sets of request counts.
-func AddCounts(a, b bus.RequestCounts) bus.RequestCounts {
-	return bus.RequestCounts{Get: a.Get + b.Get, Write: a.Write + b.Write, Count: a.Count + b.Count,
+func AddCounts(a, b textapi.RequestCounts) textapi.RequestCounts {
+	return textapi.RequestCounts{Get: a.Get + b.Get, Write: a.Write + b.Write, Count: a.Count + b.Count,
 		List: a.List + b.List, Append: a.Append + b.Append}
 }
 
@@ -267,27 +268,13 @@ func IndexNames(state *views.State, replicas []Replica) []string {
 	return slices.Concat(shard.IndexNames[:], slices.Compact(fields))
 }
 
-// Witness describes what a node stores as a witness, as STATUS reports it.
-type Witness struct {
-	Bytes    int64    `json:"bytes"`
-	MaxBytes uint64   `json:"maxBytes"` // --witness-mb
-	Shards   []Suffix `json:"shards"`
-	Pressed  []int    `json:"pressed,omitempty"` // see bus.Node.Pressed
-}
-
-// Suffix describes the writes that a node stores as the witness of one shard.
-type Suffix struct {
-	Shard  int       `json:"shard"`
-	Epoch  uint64    `json:"epoch"`          // 0 until the node has learned the views
-	Since  time.Time `json:"since,omitzero"` // when this process learned that it is the witness
-	Writes uint64    `json:"writes"`
-	Bytes  int64     `json:"bytes"`
-	Error  string    `json:"error,omitempty"` // why the witness stores no more writes
-}
-
 // Witnessing returns what this node stores as a witness, ordered by shard.
-func Witnessing(node *bus.Node, handles *bus.Replicas) Witness {
-	w := Witness{MaxBytes: node.Config.WitnessMB << 20, Shards: []Suffix{}, Pressed: *node.Pressed.Load()}
+func Witnessing(node *bus.Node, handles *bus.Replicas) textapi.Witness {
+	w := textapi.Witness{
+		MaxBytes: node.Config.WitnessMB << 20,
+		Shards:   []textapi.Suffix{},
+		Pressed:  *node.Pressed.Load(),
+	}
 	for _, info := range bus.InspectReplicas(handles) {
 		r := &info.State
 		if r.Keeping == nil || r.Known && !shard.IsWitness(r.View, node.Self) {
@@ -295,7 +282,7 @@ func Witnessing(node *bus.Node, handles *bus.Replicas) Witness {
 		}
 
 		stored := &r.Keeping.Suffix
-		suffix := Suffix{Shard: r.Shard, Epoch: r.View.Epoch, Since: info.Replication.Since.UTC(),
+		suffix := textapi.Suffix{Shard: r.Shard, Epoch: r.View.Epoch, Since: info.Replication.Since.UTC(),
 			Writes: stored.End - stored.Base, Bytes: stored.Bytes, Error: cmp.Or(r.Damage.Reason, r.Log.DiskError)}
 		if suffix.Error == "" && r.Keeping.Full {
 			suffix.Error = "the stored writes " + shard.SuffixOverLimit
@@ -305,7 +292,7 @@ func Witnessing(node *bus.Node, handles *bus.Replicas) Witness {
 		w.Shards = append(w.Shards, suffix)
 	}
 
-	slices.SortFunc(w.Shards, func(a, b Suffix) int { return a.Shard - b.Shard })
+	slices.SortFunc(w.Shards, func(a, b textapi.Suffix) int { return a.Shard - b.Shard })
 	return w
 }
 

@@ -9,6 +9,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire/proc"
+	"tandem/wire/textapi"
 )
 
 // Before the views are learned, a replica has no role.
@@ -91,7 +92,7 @@ func TestWitnessIsNotAReplica(t *testing.T) {
 
 	got := Witnessing(&w.Node, &w.Replicas)
 	if got.Bytes != 600 || got.MaxBytes != 2<<20 || len(got.Shards) != 2 ||
-		got.Shards[1] != (Suffix{Shard: 4, Epoch: 2, Writes: 5, Bytes: 300}) {
+		got.Shards[1] != (textapi.Suffix{Shard: 4, Epoch: 2, Writes: 5, Bytes: 300}) {
 		t.Errorf("got %+v, want shards 1 and 4 with 5 writes and 300 bytes each", got)
 	}
 }

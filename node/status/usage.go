@@ -5,17 +5,13 @@ import (
 	"os"
 	"syscall"
 	"time"
-)
 
-// Usage is what the node's process consumes.
-type Usage struct {
-	CPUSeconds    float64 `json:"cpuSeconds"` // since the process started
-	ResidentBytes int64   `json:"residentBytes"`
-}
+	"tandem/wire/textapi"
+)
 
 // ProcessUsage returns the values of process_cpu_seconds_total and process_resident_memory_bytes, for a gateway, which
 // does not scrape the node's metrics. A value that cannot be read is 0.
-func ProcessUsage() Usage {
+func ProcessUsage() textapi.Usage {
 	var used syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // fails only for invalid arguments
 
@@ -24,7 +20,7 @@ func ProcessUsage() Usage {
 		_, _ = fmt.Sscan(string(statm), &virtualPages, &residentPages)
 	}
 
-	return Usage{
+	return textapi.Usage{
 		CPUSeconds:    time.Duration(used.Utime.Nano() + used.Stime.Nano()).Seconds(),
 		ResidentBytes: residentPages * int64(os.Getpagesize()),
 	}

@@ -1,6 +1,7 @@
 // Package textapi declares the JSON responses of the text commands with which a gateway inspects and changes a
-// cluster's nodes and indexes. Any node that has learned the views responds to them.
+// cluster's nodes and indexes. Any node responds to STATUS, and to the others once it has learned the views.
 //
+//	STATUS                                        Status
 //	NODES                                         Nodes
 //	MOVES                                         a list of Progress
 //	CHANGE [DRYRUN] ADD name host:port            ChangeResult
@@ -46,13 +47,6 @@ type Nodes struct {
 	Operation *Operation `json:"operation,omitempty"`
 
 	Zones []shard.ZoneRisk `json:"zones,omitempty"` // as they will be after the running operation
-}
-
-// Placement is the part of STATUS that judges a cluster's zones.
-type Placement struct {
-	Index      uint64           `json:"index"` // as in Nodes
-	Zones      []shard.ZoneRisk `json:"zones"`
-	Improvable bool             `json:"improvable"` // CHANGE REBALANCE would move replicas
 }
 
 // Node describes one node of the cluster.

@@ -39,7 +39,7 @@ func StartTextPort(t testing.TB, name string) TextPort {
 
 	n := TextPort{proc.Member{Name: name, Address: listener.Addr().String()}, listener, &atomic.Pointer[Script]{},
 		make(chan string, 100), &atomic.Int64{}}
-	n.Script.Store(&Script{"STATUS": map[string]any{"node": name, "cluster": "tandem", "freeBytes": 1 << 40}})
+	n.Script.Store(&Script{"STATUS": textapi.Status{Node: name, Cluster: "tandem", FreeBytes: new(uint64(1 << 40))}})
 
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
