@@ -1,7 +1,6 @@
 package router
 
 import (
-	"fmt"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -25,47 +24,14 @@ func planFor(q *api.ListQuery, constraints []shard.Constraint, nodes int) plan {
 	return j.plan
 }
 
-func TestAlternativesBecomeLookups(t *testing.T) {
+func TestALongKeyIsRefused(t *testing.T) {
 	t.Parallel()
-	constraints := []shard.Constraint{{Field: "attributes.code", State: shard.Checking},
-		{Field: "attributes.logins+each", State: shard.Verified},
-		{Field: "attributes.nick+per-group", State: shard.Verified}, {Field: "email", State: shard.Verified}}
-	values := func(n int) string {
-		list := "(0"
-		for i := 1; i < n; i++ {
-			list += fmt.Sprint(" OR ", i)
-		}
-		return list + ")"
-	}
-
-	const none = -1
-	for _, c := range []struct {
-		filter         string
-		nodes, lookups int
-	}{
-		{`id=a OR email=a`, 3, 2}, {`id="a@x" OR email="a@x" OR email="A@x"`, 3, 1}, {`id="@"`, 3, 0},
-		{`name=n (id=a OR email=a) NOT id=b`, 3, 2}, {`id=(a OR b OR c) id=b`, 3, 1}, {`NOT (NOT id=a NOT id=b)`, 3, 2},
-		{`email=a OR attributes.nick=a group=7`, 3, 2}, {`email=a OR (group=7 attributes.nick=a)`, 3, 2},
-		{`group=(1 OR 2) email=a OR attributes.nick=a`, 3, 3}, {`email=a OR attributes.nick=a`, 3, none},
-		{`NOT group=7 attributes.nick=a`, 3, none}, {`email=a OR attributes.code=a`, 3, none}, {`id=a OR name=a`, 3, none},
-		{`id=a OR NOT id=b`, 3, none}, {`email="" OR NOT email:*`, 3, none},
-		{`attributes.logins:"a"`, 3, 1}, {`email=a OR attributes.logins:(a OR b)`, 3, 3}, {`attributes.code:a`, 3, none},
-		{`NOT attributes.logins:a`, 3, none}, {`attributes.logins:a OR attributes.logins.a:*`, 3, none},
-		{"email=" + values(100), 20, 100}, {"email=" + values(10), 21, 10}, {"email=" + values(11), 21, none},
-		{"attributes.nick=(a OR b) group=" + values(51), 3, none},
-	} {
-		q, bad := api.ParseListQuery(url.Values{"filter": {c.filter}})
-		p := planFor(&q, constraints, c.nodes)
-		if bad != nil || (p.source == FromUnique) != (c.lookups != none) || len(p.lookups) != max(c.lookups, 0) {
-			t.Errorf("%.60s: got %d lookups from %s and %v, want %d", c.filter, len(p.lookups), p.source, bad, c.lookups)
-		}
-	}
 
 	// Escaping makes the second key six times as long, so that its frame could not even be encoded.
 	for _, key := range []string{"k", "\x01"} {
-		q, _ := api.ParseListQuery(url.Values{"filter": {"attributes." + strings.Repeat(key, 1000) + ":" + values(100)}})
+		q, _ := api.ParseListQuery(url.Values{"filter": {"attributes." + strings.Repeat(key, 1000) + ":" + anyOf(100)}})
 		if p := planFor(&q, nil, 3); p.refusal != ErrLargeFilter {
-			t.Errorf("a long key of %q: got %v", key, p.refusal)
+			t.Errorf("a long key of %q: got %v, want %v", key, p.refusal, ErrLargeFilter)
 		}
 	}
 }

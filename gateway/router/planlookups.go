@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// fewLookups suffice for a login by the id or any unique field. They are admitted like reads, and more like a list.
+	// fewLookups suffice for a login by the id or any unique field. So many are admitted like a read, and any more
+	// like a list.
 	fewLookups = 10
 	maxLookups = 100
 
@@ -28,18 +29,20 @@ type lookup struct {
 	id           string // of the reservation or the user
 }
 
-// planLookups replaces a job's plan by lookups, if each user of its query must have one of a few ids or unique values.
+// planLookups returns a plan of lookups, if each user that a job's query selects must have one of a few ids or unique
+// values. Otherwise it returns the job's plan.
 func planLookups(j *Job, uniques []uniqueField, views []shard.View) plan {
 	terms := j.plan.rest.Terms
 	if j.caller.NoLookup || slices.Contains(j.unsuitable, FromUnique) {
 		uniques = nil
 	}
 
-	// A value that is unique per group needs a lookup for each group that it can have.
+	// A value that is unique per group needs a lookup for each group that it can have, so plan group by group.
 	var lookups []lookup
 	for _, group := range groupsIn(terms) {
 		fields := identifyingFields(terms, uniques, group)
-		chosen, suffice := chooseTerms(terms, fields, group)
+		branches := branchesOf(terms, fields, group)
+		chosen, suffice := chooseTerms(branches)
 		if !suffice {
 			return j.plan
 		}
@@ -49,7 +52,8 @@ func planLookups(j *Job, uniques []uniqueField, views []shard.View) plan {
 			text, _ := jsontext.AppendUnquote(nil, terms[i].Value) // the parser has checked it
 			l := lookup{id: string(text)}
 			if fields[i] != "id" {
-				l.field, l.value = fields[i], unique.Canonical(fields[i], string(text), number)
+				l.field = fields[i]
+				l.value = unique.Canonical(l.field, string(text), number)
 				l.id = shard.ReservationID(l.field, l.value)
 			} else if shard.CheckID(l.id) != nil && !shard.IsLegacyID(l.id) {
 				continue // nobody has it
@@ -58,7 +62,9 @@ func planLookups(j *Job, uniques []uniqueField, views []shard.View) plan {
 				lookups = append(lookups, l)
 			}
 		}
-		if len(lookups) > fewLookups && (len(lookups) > maxLookups || countLeaders(views) > maxLookupNodes) {
+
+		touchesTooManyNodes := len(lookups) > fewLookups && countLeaders(views) > maxLookupNodes
+		if len(lookups) > maxLookups || touchesTooManyNodes {
 			return j.plan
 		}
 	}
@@ -73,7 +79,7 @@ const otherGroups = ""
 func groupsIn(terms []search.Term) []string {
 	groups := []string{otherGroups}
 	for _, t := range terms {
-		if t.Field == "group" && t.Op == search.Equal {
+		if testsGroup(&t) {
 			groups = append(groups, t.Value)
 		}
 	}
@@ -81,22 +87,28 @@ func groupsIn(terms []search.Term) []string {
 	return groups
 }
 
+func testsGroup(t *search.Term) bool { return t.Field == "group" && t.Op == search.Equal }
+
 // identifyingFields returns, for each term that at most one user of a group satisfies, "id" or the constraint that
 // finds that user. For the other terms it returns "".
 func identifyingFields(terms []search.Term, uniques []uniqueField, group string) []string {
 	fields := make([]string, len(terms))
 	for i, t := range terms {
 		op := t.Op &^ search.Caseless
-		if (op != search.Equal && op != search.Has) || t.Value[0] != '"' {
+		requiresString := (op == search.Equal || op == search.Has) && t.Value[0] == '"'
+		if !requiresString {
 			continue
 		}
 
 		if t.Field == "id" {
 			fields[i] = "id"
 		}
+		if t.Value == `""` { // any number of users may have an empty value
+			continue
+		}
 		for _, u := range uniques {
 			lacksGroup := group == otherGroups && shard.HasOption(u.Field, shard.PerGroup)
-			if u.path == t.Field && u.State == shard.Verified && !lacksGroup && t.Value != `""` {
+			if u.path == t.Field && u.State == shard.Verified && !lacksGroup {
 				fields[i] = u.Field
 			}
 		}
@@ -105,48 +117,84 @@ func identifyingFields(terms []search.Term, uniques []uniqueField, group string)
 	return fields
 }
 
-// chooseTerms returns the indexes of identifying terms, one of which each selected user of a group satisfies. It
-// reports false if the terms can select a user without any.
-func chooseTerms(terms []search.Term, fields []string, group string) (chosen []int, suffice bool) {
-	selected, rejected := len(terms), len(terms)+1
-	holds, fails := make([]int, len(terms)), make([]int, len(terms)) // the term or the verdict that follows
+// branch is a term as a fork in the path of a user through a query. Every path starts at the first term, leads only
+// forward, and ends in one of two verdicts.
+type branch struct {
+	holds, fails int  // the index of the term or the verdict that follows, if the term holds or fails for the user
+	identifies   bool // one lookup finds the only user for whom it holds
+}
 
-	// needed[i] lookups find all users who are selected from term i on. Jumps only lead forward, so start at the end.
-	needed := make([]float64, len(terms)+2)
-	needed[selected] = math.Inf(1)
+// verdictsAfter returns the indexes of the two verdicts, which follow those of n terms.
+func verdictsAfter(n int) (selected, rejected int) { return n, n + 1 }
+
+// branchesOf returns a branch for each term, as it applies to the users of one group. fields has the terms' identifying
+// fields. A way that no such user can take leads to rejection.
+func branchesOf(terms []search.Term, fields []string, group string) []branch {
+	_, rejected := verdictsAfter(len(terms))
+	branches := make([]branch, len(terms))
+
 	for i, t := range slices.Backward(terms) {
-		isDecided := t.Field == "group" && t.Op == search.Equal
-		holds[i], fails[i] = i+int(t.Then), i+int(t.Else)
-		if t.Then == 0 || (isDecided && t.Value != group) {
-			holds[i] = rejected
+		b := branch{holds: i + int(t.Then), fails: i + int(t.Else), identifies: fields[i] != ""}
+		neverHolds := testsGroup(&t) && t.Value != group
+		neverFails := testsGroup(&t) && t.Value == group
+		if t.Then == 0 || neverHolds {
+			b.holds = rejected
 		}
-		if t.Else == 0 || (isDecided && t.Value == group) {
-			fails[i] = rejected
-		}
-		if fields[i] != "" && t.Op&^search.Caseless == search.Has {
-			fails[i] = fails[i+1] // the next term looks for the key of an object, which a unique attribute cannot be
+		if t.Else == 0 || neverFails {
+			b.fails = rejected
 		}
 
-		needed[i] = needed[holds[i]]
-		if fields[i] != "" {
-			needed[i] = min(needed[i], 1)
+		// The filter a:b becomes two terms: a has the element b, or else a is an object with the key b. A unique
+		// attribute is never an object, so the second term fails too.
+		if b.identifies && t.Op&^search.Caseless == search.Has {
+			b.fails = branches[i+1].fails
 		}
-		needed[i] += needed[fails[i]]
+		branches[i] = b
 	}
 
-	// Follow the users whom no chosen term has found yet.
-	reached := make([]bool, len(needed))
+	return branches
+}
+
+// chooseTerms returns the indexes of some identifying terms, such that one of them holds on every path to selection.
+// Their lookups therefore find all selected users. It reports false if there is a path on which none holds.
+//
+// It passes over an identifying term if a single later lookup finds the same users. Take the filter
+// (id=a OR id=b) AND email=x, in which all terms are identifying:
+//
+//	index  term     holds     fails     needed
+//	0      id=a     2         1         2
+//	1      id=b     2         rejected  1
+//	2      email=x  selected  rejected  1
+//
+// Terms 0 and 1 lead to term 2, from which one lookup is needed. So only term 2 is chosen.
+func chooseTerms(branches []branch) (chosen []int, suffice bool) {
+	selected, rejected := verdictsAfter(len(branches))
+
+	// needed[i] lookups are enough for all users who are selected by way of term i. It is an upper bound, because paths
+	// that join count twice. Each entry depends only on later ones, so start at the end.
+	needed := make([]float64, rejected+1)
+	needed[selected] = math.Inf(1) // nothing is left to identify these users
+	for i, b := range slices.Backward(branches) {
+		ifHolds := needed[b.holds]
+		if b.identifies {
+			ifHolds = min(ifHolds, 1)
+		}
+		needed[i] = ifHolds + needed[b.fails]
+	}
+
+	// Follow the paths of the users whom no chosen term has found yet.
+	reached := make([]bool, rejected+1)
 	reached[0] = true
-	for i := range terms {
+	for i, b := range branches {
 		if !reached[i] {
 			continue
 		}
 
-		reached[fails[i]] = true
-		if fields[i] != "" && needed[holds[i]] > 1 {
+		reached[b.fails] = true
+		if b.identifies && needed[b.holds] > 1 {
 			chosen = append(chosen, i)
 		} else {
-			reached[holds[i]] = true
+			reached[b.holds] = true
 		}
 	}
 
