@@ -38,63 +38,47 @@ type session struct {
 
 // serveLink sends a link's requests over a session and delivers the responses, until the connection fails. It then
 // fails all pending requests and returns the cause.
-func serveLink(router *Router, link *Link, s session) error {
+func serveLink(router *Router, link *Link, s session) (err error) {
 	responses := make(chan []*wire.Message, 16)
 	quit := make(chan struct{})
 	readFailure := make(chan error, 1)
 	go readLink(link, s, responses, readFailure, quit)
 
+	out := outgoing{pending: map[uint64]request{}, scratch: &wire.Message{}, holdTimer: time.NewTimer(maxHold)}
+	defer link.pace.Store(nil)
+	defer func() {
+		close(quit)
+		for _, r := range out.pending {
+			failRequest(&r, classified{fmt.Errorf("%s: %w", link.name, err), []error{errLink}})
+		}
+	}()
+
 	ticker := time.NewTicker(link.tick)
 	defer ticker.Stop()
+	renewals := leaseRenewals(&router.Config, link)
 
-	var renewals <-chan time.Time // nil if the heartbeat pings often enough
-	if router.Config.Leased && link.tick*pingTicks > shard.PrivateLease/2 {
-		renewals = time.Tick(shard.PrivateLease / 2)
-	}
-
-	out := outgoing{pending: map[uint64]request{}, scratch: &wire.Message{}, holdTimer: time.NewTimer(maxHold)}
 	var frames []byte
 	var beat heartbeat
 	var pace admit.Pace
-	defer link.pace.Store(nil)
 	var wakeDue <-chan time.Time // fires when wakeReader is due; nil while few requests are pending
-	var err error
 
-	for err == nil {
+	// Each iteration handles one event, and then sends the frames that it has produced in one socket write.
+	for {
 		frames = frames[:0]
 		ping := false
 
 		select {
-		case r := <-unlessHeld(link.requests, &out):
-			// Let other goroutines queue their requests first, and then encode all queued requests, so that one socket
-			// write carries them all.
-			host.LetOthersGo(link.requests)
+		case first := <-unlessHeld(link.requests, &out):
+			host.LetOthersGo(link.requests) // so that their requests share the socket write
 			holdIfBusy(&out, router.gate.IsBusy())
-			now := host.Clock()
-			for more := true; more; {
-				switch {
-				case r.message.Kind == wire.Changes && s.codec.Version() < changesSince:
-					failRequest(&r, outdatedError(link.name, "a change feed; upgrade the nodes", errOutdated))
-				case (r.message.Kind == wire.CountBy || r.message.Kind == wire.ListBy) && s.codec.Version() < wire.Indexes:
-					failRequest(&r, outdatedError(link.name, "indexes, so the nodes must be upgraded first", ErrNoIndex))
-				case r.message.Kind == wire.Search && s.codec.Version() < searchVersion(r.message):
-					failRequest(&r, outdatedError(link.name, "this search, so the nodes must be upgraded first", ErrNoSearch))
-				case s.codec.Version() < wire.Attributes && shard.NeedsAttributes(r.message.Op, r.message.Record.Attributes):
-					r.reply <- reply{message: withoutAttributes(), attempt: r.attempt, to: r.to}
-				case len(out.pending) < maxPending:
-					frames = s.codec.AppendFrame(frames, addPending(&out, &r, &s, now))
-				default:
-					failRequest(&r, queueFullError(link.name))
-				}
-				more = len(frames) <= wire.PageBytes && pollRequest(link, &r)
-			}
+			frames = encodeRequests(frames, link, &s, &out, &first)
 
 		case <-out.holdTimer.C:
 			out.heldFor = 0
 
 		case batch, open := <-responses:
 			if !open {
-				err = <-readFailure
+				return <-readFailure
 			}
 			beat.sinceFrame = 0
 			beat.awaiting = 0
@@ -106,7 +90,7 @@ func serveLink(router *Router, link *Link, s session) error {
 		case response := <-link.State:
 			response <- api.NodeHealth{Up: true, FailingChecks: s.failingChecks}
 
-		case <-s.views.Changed: // the checks after this select handle a new ViewSet
+		case <-s.views.Changed: // checkServed examines the new ViewSet below
 
 		case <-link.Nudge:
 			ping = beat.awaiting == 0
@@ -131,41 +115,99 @@ func serveLink(router *Router, link *Link, s session) error {
 			var dead bool
 			ping, dead = advanceHeartbeat(&beat, delay > link.tick/2, len(out.pending) > 0)
 			if dead {
-				err = errors.New("ping timed out")
+				return errors.New("ping timed out")
 			}
 		}
 
 		if ping {
-			frames = s.codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping})
-			s.pings = append(s.pings, host.Clock())
-			beat.sincePing = 0
-			beat.awaiting = 1
+			frames = encodePing(frames, &s, &beat)
 		}
-		if wakeDue == nil && len(out.pending) >= wakeMinPending && pace == (admit.Pace{}) { // bursts are in no hurry
+		isPaced := pace != admit.Pace{} // paced requests are in no hurry
+		if wakeDue == nil && len(out.pending) >= wakeMinPending && !isPaced {
 			wakeDue = time.After(wakeInterval)
 		}
 
-		// Before every socket write, check that the gateway still serves this node's cluster, and that the node has
-		// neither left nor been given another number.
 		s.views = router.Views.Load()
-		if err == nil && s.views.Cluster != s.incarnation {
-			err = errors.New("the gateway switched to another cluster")
+		if err := checkServed(link, &s); err != nil {
+			return err
 		}
-		if err == nil && host.IsClosed(link.retired) {
-			err = errRetired
-		}
-
-		if err == nil && len(frames) > 0 {
-			timeout := cmp.Or(router.Config.SendTimeout, defaultSendTimeout) + time.Duration(beat.slack)*link.tick
-			_ = s.conn.SetWriteDeadline(time.Now().Add(timeout))
-			_, err = s.conn.Write(frames)
+		timeout := cmp.Or(router.Config.SendTimeout, defaultSendTimeout) + time.Duration(beat.slack)*link.tick
+		if err := writeFrames(s.conn, frames, timeout); err != nil {
+			return err
 		}
 	}
+}
 
-	close(quit)
-	for _, r := range out.pending {
-		failRequest(&r, classified{fmt.Errorf("%s: %w", link.name, err), []error{errLink}})
+// leaseRenewals returns a channel that says when to ping a node in order to keep the lease. It is nil if no lease is
+// needed, or the heartbeat pings often enough.
+func leaseRenewals(c *Config, link *Link) <-chan time.Time {
+	const interval = shard.PrivateLease / 2
+	if c.Leased && link.tick*pingTicks > interval {
+		return time.Tick(interval)
 	}
+	return nil
+}
+
+// encodeRequests appends the frames of request r and of those queued behind it, up to about wire.PageBytes. It uses r
+// to hold each of them. A request that cannot be sent gets its reply immediately.
+func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *request) []byte {
+	now := host.Clock()
+	version := s.codec.Version()
+
+	for {
+		m := r.message
+		usesIndex := m.Kind == wire.CountBy || m.Kind == wire.ListBy
+		switch {
+		case m.Kind == wire.Changes && version < changesSince:
+			failRequest(r, outdatedError(link.name, "a change feed; upgrade the nodes", errOutdated))
+		case usesIndex && version < wire.Indexes:
+			failRequest(r, outdatedError(link.name, "indexes, so the nodes must be upgraded first", ErrNoIndex))
+		case m.Kind == wire.Search && version < searchVersion(m):
+			failRequest(r, outdatedError(link.name, "this search, so the nodes must be upgraded first", ErrNoSearch))
+		case version < wire.Attributes && shard.NeedsAttributes(m.Op, m.Record.Attributes):
+			r.reply <- reply{message: withoutAttributes(), attempt: r.attempt, to: r.to}
+		case len(out.pending) >= maxPending:
+			failRequest(r, queueFullError(link.name))
+		default:
+			frames = s.codec.AppendFrame(frames, addPending(out, r, s, now))
+		}
+
+		if len(frames) > wire.PageBytes || !pollRequest(link, r) {
+			return frames
+		}
+	}
+}
+
+// encodePing appends the frame of a ping, and starts to wait for its pong.
+func encodePing(frames []byte, s *session, beat *heartbeat) []byte {
+	frames = s.codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping})
+	s.pings = append(s.pings, host.Clock())
+	beat.sincePing = 0
+	beat.awaiting = 1
+
+	return frames
+}
+
+// checkServed returns an error if the gateway no longer serves a session's cluster, or the node has left or been given
+// another number. It precedes every socket write, so that no request reaches the wrong node.
+func checkServed(link *Link, s *session) error {
+	switch {
+	case s.views.Cluster != s.incarnation:
+		return errors.New("the gateway switched to another cluster")
+	case host.IsClosed(link.retired):
+		return errRetired
+	}
+	return nil
+}
+
+// writeFrames sends frames, if there are any.
+func writeFrames(conn net.Conn, frames []byte, timeout time.Duration) error {
+	if len(frames) == 0 {
+		return nil
+	}
+
+	_ = conn.SetWriteDeadline(time.Now().Add(timeout))
+	_, err := conn.Write(frames)
 	return err
 }
 
