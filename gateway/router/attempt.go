@@ -30,6 +30,34 @@ type attempt struct {
 	startBy int64 // the node must not start the attempt after this time
 }
 
+// stepProgress tracks the attempts to deliver one request: an operation's Message, or the request of its current step.
+type stepProgress struct {
+	request *wire.Message // read-only, because links read it
+	retry   retryState
+
+	sent   int                       // the number of attempts
+	byNode [shard.MaxNodes]nodeTally // covers all nodes, because the shard may move while the operation runs
+	open   []attempt                 // the attempts that a node may have started, or may still start
+
+	uncertain bool    // a failed attempt may have executed the write
+	rejected  bool    // a node has rejected the write while another attempt was open
+	reported  failure // the kind of failure behind the operation's timing.LastError
+}
+
+// nodeTally counts the attempts at one node.
+type nodeTally struct {
+	sent    uint8 // used only to rotate among the node's links, so it may wrap around
+	pending uint8
+}
+
+// lateness returns how much of Config.Patience an operation has used.
+func lateness(c *Config, op *Operation, now int64) time.Duration {
+	elapsed := time.Duration(now - op.timing.Start)
+	lateFrom := c.Deadline - c.Patience
+
+	return min(max(elapsed-lateFrom, 0), c.Patience)
+}
+
 // attemptTimeout returns the timeout of an operation's next attempt. Where queues are longer than a fixed timeout,
 // every attempt would be overdue and no write would ever start. So each overdue attempt quadruples it, up to
 // Config.MaxTry. A gateway leaves queues to its admission control, and does so only for an operation that is late.
@@ -70,21 +98,22 @@ func sendAttempt(router *Router, w *Wave, i int, e *event) {
 		return
 	}
 
-	if op.stepSent > 0 { // an earlier attempt was sent, so record this one as a retry
+	if op.sent > 0 { // an earlier attempt was sent, so record this one as a retry
 		op.retries++
 		t := &op.timing
-		t.Phases = append(t.Phases, Phase{failures[op.retry.last].phase, a.sent - t.Start - TotalTime(t.Phases)})
+		took := a.sent - t.Start - TotalTime(t.Phases)
+		t.Phases = append(t.Phases, Phase{Name: failures[op.retry.last].phase, Duration: took})
 		router.metrics.Retried(string(op.retry.last))
 	}
 
 	turn := int(tally.sent)
 	op.open = append(op.open, a)
 	op.pending++
-	op.stepSent++
+	op.sent++
 	tally.pending++
 	tally.sent++
 
-	to := replyTo{operation: i, step: op.steps, node: node}
+	to := replyTo{operation: i, step: op.step, node: node}
 	links := e.set.Nodes[node].Links
 	if links == nil {
 		w.replies <- reply{err: notMemberError(e.set.Nodes[node].Name), attempt: a, to: to}
@@ -93,7 +122,7 @@ func sendAttempt(router *Router, w *Wave, i int, e *event) {
 
 	// All first attempts at a node use the same link (connection), so that one socket write can carry many of them.
 	link := links[turn%len(links)]
-	r := request{message: op.step, reply: w.replies, attempt: a, to: to}
+	r := request{message: op.request, reply: w.replies, attempt: a, to: to}
 	if writesUser(op) {
 		r.conditions = &op.Conditions
 	}
@@ -105,14 +134,23 @@ func sendAttempt(router *Router, w *Wave, i int, e *event) {
 	}
 }
 
-// checkAttempt applies an event to operation i: a response becomes its outcome. It returns why the current attempt has
+// applyEvent applies an event to operation i: a response becomes its outcome. It returns why the current attempt has
 // failed, or none.
-func checkAttempt(op *Operation, i int, e *event) failure {
+func applyEvent(op *Operation, i int, e *event) failure {
 	isMine := isReply(e.got) && e.got.to.operation == i
 	if isMine {
 		op.pending--
 	}
-	if !isMine || e.got.to.step != op.steps {
+	isForThisStep := isMine && e.got.to.step == op.step
+
+	if awaitsNestedWave(op) {
+		// The nested wave ends at the deadline too, and knows why it has missed it.
+		if isForThisStep || e.now >= e.deadline {
+			collectNestedWave(op)
+		}
+		return none
+	}
+	if !isForThisStep {
 		return checkTimeout(op, e)
 	}
 
@@ -138,6 +176,7 @@ func checkAttempt(op *Operation, i int, e *event) failure {
 // the response, because the attempt's result is then unknown.
 func acceptReply(open []attempt, got reply, write bool) (stillOpen []attempt, accepted bool) {
 	isOutcome := got.err == nil && got.message != nil && got.message.Kind == wire.Outcome
+	isRejectedWrite := write && isOutcome && shard.IsRejection(got.message.Result)
 	accepted = isOutcome
 
 	stillOpen = open[:0]
@@ -148,7 +187,7 @@ func acceptReply(open []attempt, got reply, write bool) (stillOpen []attempt, ac
 		}
 
 		stillOpen = append(stillOpen, a)
-		if write && isOutcome && shard.IsRejection(got.message.Result) && got.attempt.sent < a.startBy {
+		if isRejectedWrite && got.attempt.sent < a.startBy {
 			accepted = false
 		}
 	}
@@ -236,13 +275,4 @@ func checkTimeout(op *Operation, e *event) failure {
 	}
 	op.retry.due = e.now + int64(shortTimeout)
 	return none
-}
-
-// uncertainAttempts returns the total number of attempts sent if the operation is a failed write that a pending or
-// failed attempt may have executed. Otherwise it returns 0.
-func uncertainAttempts(op *Operation) int {
-	if op.Outcome.Err != nil && writesUser(op) && (op.uncertain || op.pending > 0) {
-		return op.stepSent
-	}
-	return 0
 }

@@ -26,7 +26,7 @@ func LookupWave(router *Router, last *Wave, j *Job) *Wave {
 		if l.field == "" {
 			op.Message.Record.ID = l.id
 		} else {
-			op.lookup = &work{job: unique.Find(l.field, l.value)}
+			op.lookup = &uniqueJob{job: unique.Find(l.field, l.value)}
 		}
 	}
 
@@ -87,8 +87,8 @@ func checkLookups(result *Result, w *Wave) error {
 		}
 
 		touched |= 1 << op.Outcome.node
-		if op.work != nil {
-			touched |= op.work.touched
+		if op.unique != nil {
+			touched |= op.unique.touched
 		}
 	}
 	result.NodesTouched = bits.OnesCount64(touched)

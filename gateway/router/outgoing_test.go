@@ -61,8 +61,11 @@ func TestLateResponseDoesNotReachNextRequest(t *testing.T) {
 		last = NextWave(last, 1)
 		last.Operations[0].Message = wire.Message{Kind: wire.Get}
 		got := Do(w, last, host.Clock())[0].Outcome
-		if got.Err != nil || got.Message.Record.ID != id {
-			t.Errorf("get %s: got %+v, %v; want that user", id, got.Message, got.Err)
+		if got.Err != nil {
+			t.Fatalf("get %s: %v", id, got.Err)
+		}
+		if got.Message.Record.ID != id {
+			t.Errorf("got the user %s, want %s", got.Message.Record.ID, id)
 		}
 	}
 }
@@ -98,7 +101,10 @@ func TestLeavingALostBackupNeedsNoRetryBudget(t *testing.T) {
 		second.reply <- reply{message: &wire.Message{Kind: wire.Outcome}, attempt: second.attempt, to: second.to}
 	}()
 
-	if outcome := Do(router, NextWave(nil, 1), host.Clock())[0].Outcome; outcome.Err != nil || len(backup.requests) != 1 {
-		t.Errorf("got %v after %d attempts at the backup, want success after 1", outcome.Err, len(backup.requests))
+	if outcome := Do(router, NextWave(nil, 1), host.Clock())[0].Outcome; outcome.Err != nil {
+		t.Errorf("got %v, want success", outcome.Err)
+	}
+	if got := len(backup.requests); got != 1 {
+		t.Errorf("got %d attempts at the backup, want 1", got)
 	}
 }

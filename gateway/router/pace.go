@@ -23,10 +23,11 @@ func adjustPace(link *Link, before admit.Pace, pending map[uint64]request, batch
 	return pace
 }
 
-// paceOf returns the pace of the link that carries a node's first attempts, or nil.
-func paceOf(node *Node) *admit.Pace {
+// pacedTime returns when an attempt that is ready at the given time may be sent to a node. That is later only if the
+// link that carries the node's first attempts has a pace.
+func pacedTime(node *Node, ready int64) int64 {
 	if node.Links == nil {
-		return nil
+		return ready
 	}
-	return node.Links[0].pace.Load()
+	return admit.NextBurst(node.Links[0].pace.Load(), ready)
 }

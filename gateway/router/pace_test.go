@@ -19,13 +19,20 @@ func TestPacingDelaysNeitherOtherNodesNorFailover(t *testing.T) {
 	now := host.Clock() + 1
 	ops := []Operation{{}, {Message: wire.Message{Shard: 1}}}
 	for i := range ops {
-		resetOperation(&ops[i], set, now, now)
+		startOperation(&Wave{}, &ops[i], now, &event{set: set, now: now})
 	}
-	if ops[0].retry.due <= now || ops[1].retry.due != now {
-		t.Errorf("the attempts wait %d and %d ns; only the first should", ops[0].retry.due-now, ops[1].retry.due-now)
+	if wait := ops[0].retry.due - now; wait <= 0 {
+		t.Errorf("the attempt at the overloaded node waits %d ns, want a pause", wait)
+	}
+	if wait := ops[1].retry.due - now; wait != 0 {
+		t.Errorf("the attempt at the other node waits %d ns, want 0", wait)
 	}
 
-	if retry := planRetry(ops[0].retry, shard.View{Epoch: 1, Leader: 1}, none, now); retry.due != now || retry.node != 1 {
-		t.Errorf("after a takeover: %+v", retry)
+	retry := planRetry(ops[0].retry, shard.View{Epoch: 1, Leader: 1}, none, now)
+	if retry.due != now {
+		t.Errorf("after a takeover, the attempt waits %d ns, want 0", retry.due-now)
+	}
+	if retry.node != 1 {
+		t.Errorf("after a takeover, the attempt goes to node %d, want 1", retry.node)
 	}
 }

@@ -27,7 +27,7 @@ func pendingWrite(now int64) (*Wave, *event) {
 		set: &ViewSet{Views: []shard.View{{Leader: 0, Backup: 1, InSync: true}}, Nodes: make([]Node, 2)}}
 	w := NextWave(nil, 1)
 	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: wire.Delete}
-	resetOperation(&w.Operations[0], e.set, 0, now)
+	startOperation(w, &w.Operations[0], 0, e)
 
 	return w, e
 }
@@ -50,18 +50,19 @@ func TestALateRejectionWaitsForTheOpenAttempts(t *testing.T) {
 		now, age  int64
 		wantsMore bool
 	}{
-		"on time":                {onTime, 1, true},
-		"late":                   {late, 1, false},
-		"the attempt is expired": {late, int64(time.Second), true},
+		"on time":                {now: onTime, age: 1, wantsMore: true},
+		"late":                   {now: late, age: 1, wantsMore: false},
+		"the attempt is expired": {now: late, age: int64(time.Second), wantsMore: true},
 	} {
 		w, e := pendingWrite(c.now)
 		op := &w.Operations[0]
-		op.open, op.pending = []attempt{{sent: c.now - c.age}}, 1
+		op.open = []attempt{{sent: c.now - c.age}}
+		op.pending = 1
 		recordFailure(op, ambiguous, errUnfinished, 0)
 		sendAttempt(&Router{Config: patientConfig()}, w, 0, e)
 
 		if sent := op.pending > 1; sent != c.wantsMore {
-			t.Errorf("%s: sent another attempt: %v", name, sent)
+			t.Errorf("%s: sent another attempt: got %t, want %t", name, sent, c.wantsMore)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"tandem/shard"
-	"tandem/shard/admit"
 	"tandem/wire"
 )
 
@@ -114,9 +113,9 @@ func scheduleOrGiveUp(router *Router, op *Operation, failed failure, overBudget 
 		failed = none
 		op.retry.due = e.now + int64(router.Config.Try)
 	}
-	op.retry = planRetry(op.retry, e.set.Views[op.step.Shard], failed, e.now)
+	op.retry = planRetry(op.retry, e.set.Views[op.request.Shard], failed, e.now)
 	if failed == overdue {
-		op.retry.due = admit.NextBurst(paceOf(&e.set.Nodes[op.retry.node]), op.retry.due)
+		op.retry.due = pacedTime(&e.set.Nodes[op.retry.node], op.retry.due)
 	}
 	if failed == busy && overBudget {
 		op.retry.due += int64(busyBackoff)

@@ -12,10 +12,16 @@ import (
 func TestStalledGatewayDoesNotBlameNode(t *testing.T) {
 	const due, until = int64(time.Second), int64(time.Hour)
 	for lateBy, want := range map[time.Duration]failure{time.Millisecond: timedOut, stalledAfter: none} {
-		q := &Operation{progress: progress{retry: retryState{waiting: true, due: due}}}
+		q := &Operation{}
+		q.retry = retryState{waiting: true, due: due}
 		got := checkTimeout(q, &event{set: &ViewSet{Nodes: make([]Node, 1)}, now: due + int64(lateBy), deadline: until})
-		if got != want || strings.Contains(q.timing.LastError.Error(), "gateway stalled") != (want == none) {
-			t.Errorf("timer late by %v: got failure %q with error %v, want %q", lateBy, got, q.timing.LastError, want)
+		if got != want {
+			t.Errorf("timer late by %v: got failure %q, want %q", lateBy, got, want)
+		}
+
+		wantsStall := want == none
+		if err := q.timing.LastError; strings.Contains(err.Error(), "gateway stalled") != wantsStall {
+			t.Errorf("timer late by %v: got the error %q, want it to blame the gateway: %t", lateBy, err, wantsStall)
 		}
 	}
 }
@@ -27,32 +33,43 @@ func TestAcceptReply(t *testing.T) {
 	response := func(result wire.Result, at attempt) reply {
 		return reply{message: &wire.Message{Kind: wire.Outcome, Result: result}, attempt: at}
 	}
+	refusal := func(code wire.Code) reply {
+		return reply{message: &wire.Message{Kind: wire.Error, Code: code}, attempt: early}
+	}
+	overlapping := attempt{sent: 30, startBy: 80}
+
 	for name, c := range map[string]struct {
-		open  []attempt
-		got   reply
-		write bool
-		want  bool
-		left  int
+		open         []attempt
+		got          reply
+		isGet        bool
+		wantAccepted bool
+		wantOpen     int
 	}{
-		"the only attempt":                         {[]attempt{early}, response(wire.Exists, early), true, true, 0},
-		"rejected after the first attempt expired": {[]attempt{early, late}, response(wire.Exists, late), true, true, 1},
-		"rejected while the first attempt may still run": {[]attempt{early, {sent: 30, startBy: 80}},
-			response(wire.Exists, attempt{sent: 30, startBy: 80}), true, false, 1},
-		"first attempt rejected while a second may still run": {[]attempt{early, late}, response(wire.Missing, early), true, false, 1},
-		"a success":                 {[]attempt{early, late}, response(wire.Created, early), true, true, 1},
-		"a get":                     {[]attempt{early, late}, response(wire.Missing, early), false, true, 1},
-		"a broken connection":       {[]attempt{early}, reply{err: errLink, attempt: early}, true, false, 1},
-		"a frame that was not sent": {[]attempt{early}, reply{err: errNotSent, attempt: early}, true, false, 0},
-		"a response that a node has lost": {[]attempt{early}, reply{message: &wire.Message{Kind: wire.Error,
-			Code: wire.AnswerLost}, attempt: early}, true, false, 1},
-		"a busy node": {[]attempt{early}, reply{message: &wire.Message{Kind: wire.Error,
-			Code: wire.Busy}, attempt: early}, true, false, 0},
-		"no reply yet": {[]attempt{early}, reply{}, true, false, 1},
+		"the only attempt": {
+			open: []attempt{early}, got: response(wire.Exists, early), wantAccepted: true, wantOpen: 0},
+		"rejected after the first attempt expired": {
+			open: []attempt{early, late}, got: response(wire.Exists, late), wantAccepted: true, wantOpen: 1},
+		"rejected while the first attempt may still run": {
+			open: []attempt{early, overlapping}, got: response(wire.Exists, overlapping), wantOpen: 1},
+		"first attempt rejected while a second may still run": {
+			open: []attempt{early, late}, got: response(wire.Missing, early), wantOpen: 1},
+		"a success": {
+			open: []attempt{early, late}, got: response(wire.Created, early), wantAccepted: true, wantOpen: 1},
+		"a get": {
+			open: []attempt{early, late}, got: response(wire.Missing, early), isGet: true, wantAccepted: true, wantOpen: 1},
+
+		"a broken connection":             {open: []attempt{early}, got: reply{err: errLink, attempt: early}, wantOpen: 1},
+		"a frame that was not sent":       {open: []attempt{early}, got: reply{err: errNotSent, attempt: early}, wantOpen: 0},
+		"a response that a node has lost": {open: []attempt{early}, got: refusal(wire.AnswerLost), wantOpen: 1},
+		"a busy node":                     {open: []attempt{early}, got: refusal(wire.Busy), wantOpen: 0},
+		"no reply yet":                    {open: []attempt{early}, got: reply{}, wantOpen: 1},
 	} {
-		open, accepted := acceptReply(c.open, c.got, c.write)
-		if accepted != c.want || len(open) != c.left {
-			t.Errorf("%s: got accepted = %v with %d open attempts, want %v with %d",
-				name, accepted, len(open), c.want, c.left)
+		open, accepted := acceptReply(c.open, c.got, !c.isGet)
+		if accepted != c.wantAccepted {
+			t.Errorf("%s: got accepted = %t, want %t", name, accepted, c.wantAccepted)
+		}
+		if len(open) != c.wantOpen {
+			t.Errorf("%s: got %d open attempts, want %d", name, len(open), c.wantOpen)
 		}
 	}
 }
@@ -166,10 +183,14 @@ func TestPlanRetry(t *testing.T) {
 		if c.after < 0 {
 			want.waiting, want.due = c.from.waiting, c.from.due
 		}
-		if got != want || got.view != c.from.view && got.view.Epoch <= c.from.view.Epoch ||
-			got.fastFailures < c.from.fastFailures {
-
+		if got != want {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
+		if got.view != c.from.view && got.view.Epoch <= c.from.view.Epoch {
+			t.Errorf("%s: got the view %+v, want %+v or a newer one", name, got.view, c.from.view)
+		}
+		if got.fastFailures < c.from.fastFailures {
+			t.Errorf("%s: got %d fast failures, want at least %d", name, got.fastFailures, c.from.fastFailures)
 		}
 	}
 }
@@ -177,9 +198,13 @@ func TestPlanRetry(t *testing.T) {
 func TestOverdueAttemptsLengthenTheTimeoutOnlyUpToMaxTry(t *testing.T) {
 	var op Operation
 	for _, want := range []time.Duration{50, 200, 800, 1000, 1000, 1000} {
-		fixed, growing := attemptTimeout(&Config{Try: 50}, &op, true), attemptTimeout(&Config{Try: 50, MaxTry: 1000}, &op, true)
-		if fixed != 50 || growing != want {
-			t.Errorf("after %d overdue attempts: got %d and %d, want 50 and %d", op.overdue, fixed, growing, want)
+		fixed := attemptTimeout(&Config{Try: 50}, &op, true)
+		growing := attemptTimeout(&Config{Try: 50, MaxTry: 1000}, &op, true)
+		if fixed != 50 {
+			t.Errorf("after %d overdue attempts, without MaxTry: got %d, want 50", op.overdue, fixed)
+		}
+		if growing != want {
+			t.Errorf("after %d overdue attempts: got %d, want %d", op.overdue, growing, want)
 		}
 		recordFailure(&op, overdue, errNotSent, 0)
 	}

@@ -49,25 +49,31 @@ func TotalTime(phases []Phase) int64 {
 	return total
 }
 
-// finishTiming records the number of attempts of a finished operation. It returns the complete timing if the operation
-// was slow, failed or is traced, and nil otherwise.
+// countAttempts returns the number of an operation's attempts. The first attempts of all its steps count as one.
+func countAttempts(op *Operation) int {
+	if op.step == 0 && op.sent == 0 {
+		return 0
+	}
+	return 1 + op.retries
+}
+
+// finishTiming returns the complete timing of a finished operation if that was slow, failed or is traced, and nil
+// otherwise.
 func finishTiming(router *Router, set *ViewSet, op *Operation, now int64) *Timing {
 	op.timing.Duration = now - op.timing.Start
 	response := op.Outcome.Message
-	attempts := op.retries + min(1, op.steps+op.stepSent) // the steps of an operation count as one attempt
-	router.metrics.Attempts(float64(attempts))
 	if response != nil && op.timing.Duration < int64(router.Config.SlowRequest) && !router.Config.Traced {
 		return nil
 	}
 
 	t := op.timing // t.Phases so far has one phase for each attempt that was retried
-	t.Attempts = attempts
+	t.Attempts = countAttempts(op)
 	t.Responded = response != nil
 
 	if response == nil {
 		name := failures[op.retry.last].phase
 		switch {
-		case attempts == 0:
+		case t.Attempts == 0:
 			name = PhaseGateway
 		case op.retry.waiting:
 			name = failures[timedOut].phase

@@ -10,9 +10,10 @@ import (
 
 func TestResponseToEarlierAttemptDropsLaterPhases(t *testing.T) {
 	op := &Operation{progress: progress{
-		stepSent: 1, retries: 2,
-		timing:  Timing{LastError: errors.New("timeout"), Phases: []Phase{{"silence", 50}, {"connection", 20}}},
-		Outcome: Outcome{Message: &wire.Message{At: 60, Times: []uint64{0, 0, 0, 1}}},
+		stepProgress: stepProgress{sent: 1},
+		retries:      2,
+		timing:       Timing{LastError: errors.New("timeout"), Phases: []Phase{{"silence", 50}, {"connection", 20}}},
+		Outcome:      Outcome{Message: &wire.Message{At: 60, Times: []uint64{0, 0, 0, 1}}},
 	}}
 
 	got := finishTiming(&Router{metrics: NoMetrics()}, &ViewSet{Nodes: make([]Node, 1)}, op, 0).Phases

@@ -274,7 +274,7 @@ func TestLaterStepsBypassASilentLeader(t *testing.T) {
 	for _, answered := range []int{view.Leader, view.Backup} {
 		w := &Wave{Operations: []Operation{lookUpEmail("ada@example.org")}}
 		op := &w.Operations[0]
-		op.work = workFor(op, set)
+		op.unique = uniqueJobFor(op, set)
 		takeStep(nil, w, 0, &event{set: set})
 
 		op.Outcome = Outcome{Message: &wire.Message{Result: wire.Found, Record: wire.Record{Name: "ada"}}, node: answered}
@@ -285,5 +285,5 @@ func TestLaterStepsBypassASilentLeader(t *testing.T) {
 }
 
 func lookUpEmail(email string) Operation {
-	return Operation{Message: wire.Message{Kind: wire.Get}, lookup: &work{job: unique.Find(shard.EmailField, email)}}
+	return Operation{Message: wire.Message{Kind: wire.Get}, lookup: &uniqueJob{job: unique.Find(shard.EmailField, email)}}
 }

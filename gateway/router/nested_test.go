@@ -49,7 +49,7 @@ func TestReservationsAreRequestedTogether(t *testing.T) {
 	r.must(wire.Created, op)
 }
 
-func TestARoundThatFailsLeavesNoDoubt(t *testing.T) {
+func TestAFailedReservationLeavesNoDoubt(t *testing.T) {
 	r := newUniqueRig(t, ample)
 	op := r.withLogins(r.ada)
 	r.nodes[2].SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
@@ -60,8 +60,12 @@ func TestARoundThatFailsLeavesNoDoubt(t *testing.T) {
 		return fake.Silent, nil
 	})
 
-	if got := r.do(op); !errors.Is(got.Err, ErrDeadline) || got.UncertainAttempts != 0 {
-		t.Errorf("got %+v, want a missed deadline, and a user that was certainly not written", got)
+	got := r.do(op)
+	if !errors.Is(got.Err, ErrDeadline) {
+		t.Errorf("got the error %v, want %v", got.Err, ErrDeadline)
+	}
+	if got.UncertainAttempts != 0 {
+		t.Errorf("got %d uncertain attempts, want 0: the user was certainly not written", got.UncertainAttempts)
 	}
 }
 
