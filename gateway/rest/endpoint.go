@@ -22,51 +22,67 @@ const quickRequest = 10 * time.Millisecond
 // for these statuses in advance.
 var handlerStatuses = [...]int{200, 201, 204, 304, 400, 403, 404, 405, 408, 409, 412, 413, 415, 422, 428, 500, 503}
 
+// endpoint holds what the steps around a handler need to know about its route.
+type endpoint struct {
+	readsBody    bool // the handler reads the body, and only then starts the deadline and checks the stamp
+	hasResource  bool // false for OPTIONS, and for unknown paths and methods
+	spansShards  bool // a list or a count, whose handler reports invalid parameters together with invalid values
+	takesInclude bool
+
+	durations, nodesTouched prometheus.Observer
+	requests                map[int]prometheus.Counter // by status
+}
+
+// describeEndpoint returns the endpoint of an operation, and creates its metrics.
+func describeEndpoint(service *Service, operation string, parameters []string) *endpoint {
+	e := &endpoint{
+		readsBody:    slices.Contains([]string{"create", "update", "batch", "change_nodes", "accept_loss"}, operation),
+		hasResource:  operation != "none" && operation != "options",
+		spansShards:  operation == "list" || operation == "count",
+		takesInclude: slices.Contains(parameters, "include"),
+		durations:    service.Metrics.Durations.WithLabelValues(operation),
+		nodesTouched: service.Metrics.NodesTouched.WithLabelValues(operation),
+		requests:     map[int]prometheus.Counter{},
+	}
+	for _, status := range handlerStatuses {
+		e.requests[status] = service.Metrics.Requests.WithLabelValues(operation, strconv.Itoa(status))
+	}
+
+	return e
+}
+
 // newEndpoint wraps a handler in the steps that all routes share: it validates the query, evaluates the preconditions
 // of reads, writes the response, and records the request in logs, traces and metrics.
 func newEndpoint(service *Service, operation string, h handler, parameters []string) httprouter.Handle {
-	readsBody := operation == "create" || operation == "update" || operation == "batch" || operation == "change_nodes" ||
-		operation == "accept_loss"
-	hasResource := operation != "none" && operation != "options"
-	spansShards := operation == "list" || operation == "count"
-	takesInclude := slices.Contains(parameters, "include")
-
-	durations := service.Metrics.Durations.WithLabelValues(operation)
-	nodesTouched := service.Metrics.NodesTouched.WithLabelValues(operation)
-	requests := map[int]prometheus.Counter{}
-	for _, status := range handlerStatuses {
-		requests[status] = service.Metrics.Requests.WithLabelValues(operation, strconv.Itoa(status))
-	}
+	e := describeEndpoint(service, operation, parameters)
 
 	return func(w http.ResponseWriter, r *http.Request, params httprouter.Params) {
 		start := time.Now()
 		c := newCall(w, r, params.ByName("id"), uuid.New())
 		startClock := host.Clock()
-		if !readsBody {
+		if !e.readsBody {
 			c.start = startClock
 		}
 
+		// Check the request. The first problem is the response.
 		stamp, invalid := readStamp(service, c, startClock)
-		if invalid == nil && hasResource && !readsBody {
+		if invalid == nil && e.hasResource && !e.readsBody {
 			invalid = stampProblem(c)
 		}
-		if invalid == nil && hasResource && r.URL.RawQuery != "" {
+		if invalid == nil && e.hasResource && r.URL.RawQuery != "" {
 			c.query, c.badParams, invalid = parseQuery(r.URL.RawQuery, parameters)
 		}
-		if takesInclude && c.query != nil {
+		if e.takesInclude && c.query != nil {
 			include, bad := api.ParseInclude(c.query)
-			c.include, c.badParams = include, append(c.badParams, bad...)
+			c.include = include
 			c.private = include.Private
+			c.badParams = append(c.badParams, bad...)
 		}
-		if c.private && !mayUsePrivate(r) {
-			invalid = newProblem(api.CodeForbidden, "include=private"+needsPrivate)
+		if invalid == nil {
+			invalid = checkParameters(e, c)
 		}
-		if invalid == nil && !spansShards {
-			invalid = parameterProblem(c.badParams)
-		}
-
 		var conditions api.Preconditions
-		readsResource := hasResource && isRead(r.Method)
+		readsResource := e.hasResource && isRead(r.Method)
 		if invalid == nil && readsResource && hasPreconditions(r.Header) {
 			conditions, invalid = parsePreconditions(r.Header, maxReadTags)
 		}
@@ -78,26 +94,24 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 			resp = h(service, c)
 		}
 
-		if isUnencodedProblem(&resp) {
-			resp.body = api.EncodeProblem(resp.code, resp.detail, resp.fields)
-		}
-		if isWorthCompressing(r, &resp) {
-			compress(r, &resp)
-		}
+		// Complete the response, and write it.
+		encodeBody(r, &resp)
 		if readsResource {
 			applyPreconditions(&conditions, &resp)
 		}
-		if r.ContentLength != 0 && (!readsBody || invalid != nil) {
+		handlerGotBody := e.readsBody && invalid == nil
+		if r.ContentLength != 0 && !handlerGotBody {
 			resp.closeConn = true
 		}
-		if spansShards && resp.timing == nil { // for single users, the router provides the timing
+		if e.spansShards && resp.timing == nil { // for single users, the router provides the timing
 			resp.timing = timingIfSlow(service, c)
 		}
-
+		resp.stamp = stamp
+		resp.private = c.private
 		id := publicRequestID(r, c.requestID)
-		resp.stamp, resp.private = stamp, c.private
 		writeResponse(w, id, &resp)
 
+		// Log the request now, because a slow client can delay the rest for long.
 		if resp.timing != nil || resp.status >= http.StatusInternalServerError {
 			logRequest(service, r, id, &resp)
 		}
@@ -109,7 +123,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 				Status: resp.status, NodesTouched: resp.nodesTouched, Detail: resp.detail, Timing: resp.timing})
 		}
 
-		if resp.reservation != nil {
+		if resp.reservation != nil { // writeResponse has sent only the head
 			defer release(resp.reservation)
 			if err := writePaced(w, resp.body, service.Config.SlowKB); err != nil {
 				service.Metrics.SlowClients.Inc()
@@ -117,22 +131,52 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		}
 
 		elapsed := time.Since(start)
-		if c.peer != nil {
-			c.peer.RespondedAt = startClock + int64(elapsed)
-		}
-		if c.conn != nil {
-			c.conn.Quick = resp.nodesTouched > 0 && elapsed < quickRequest
-		}
-		c.lines = nil // an idle connection must not keep a batch's lines in memory
-
-		seconds := (elapsed - c.yielded).Seconds()
-		durations.Observe(seconds)
-		if c.isScan {
-			service.Metrics.Scans.Observe(seconds)
-		}
-		nodesTouched.Observe(float64(resp.nodesTouched))
-		requests[resp.status].Inc()
+		updateConnection(c, &resp, startClock, elapsed)
+		countRequest(service, e, c, &resp, elapsed)
 	}
+}
+
+// checkParameters returns the response to forbidden or invalid query parameters, or nil.
+func checkParameters(e *endpoint, c *call) *response {
+	switch {
+	case c.private && !mayUsePrivate(c.req):
+		return newProblem(api.CodeForbidden, "include=private"+needsPrivate)
+	case e.spansShards:
+		return nil
+	}
+	return parameterProblem(c.badParams)
+}
+
+// encodeBody gives a problem its body, and compresses any body that is worth it.
+func encodeBody(r *http.Request, resp *response) {
+	if isUnencodedProblem(resp) {
+		resp.body = api.EncodeProblem(resp.code, resp.detail, resp.fields)
+	}
+	if isWorthCompressing(r, resp) {
+		compress(r, resp)
+	}
+}
+
+// updateConnection updates the state that a connection keeps for its next request.
+func updateConnection(c *call, resp *response, startClock int64, elapsed time.Duration) {
+	if c.peer != nil {
+		c.peer.RespondedAt = startClock + int64(elapsed)
+	}
+	if c.conn != nil {
+		c.conn.Quick = resp.nodesTouched > 0 && elapsed < quickRequest
+	}
+	c.lines = nil // an idle connection must not keep a batch's lines in memory
+}
+
+// countRequest records a finished request in the metrics.
+func countRequest(service *Service, e *endpoint, c *call, resp *response, elapsed time.Duration) {
+	seconds := (elapsed - c.yielded).Seconds()
+	e.durations.Observe(seconds)
+	if c.isScan {
+		service.Metrics.Scans.Observe(seconds)
+	}
+	e.nodesTouched.Observe(float64(resp.nodesTouched))
+	e.requests[resp.status].Inc()
 }
 
 // newStreamEndpoint validates a request's query and preconditions, then calls a handler that writes its own response.

@@ -19,34 +19,51 @@ import (
 )
 
 // TestWritesWithAKey checks that a write repeated with the same idempotency key is applied once and gets the same
-// response, even from another gateway, and that a different write with that key is rejected.
+// response, and that a different write with that key is rejected.
 func TestWritesWithAKey(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
-	key := []string{"Idempotency-Key", `"8e03978e-40d5-43e8-bc93-6894a57f9324"`}
-	made := r.Must(201, "POST", "/api/user/", ada, key...)
+	const bare = "8e03978e-40d5-43e8-bc93-6894a57f9324"
+	const quoted = `"` + bare + `"`
+
+	made := r.Must(201, "POST", "/api/user/", ada, "Idempotency-Key", quoted)
 	changed := r.Must(200, "PUT", "/api/user/", `{"id":"13AE742","group":8}`, "Idempotency-Key", "other")
-	for _, again := range []gatewaytest.Result{r.Must(201, "POST", "/api/user/", ada, key...),
-		r.Must(201, "POST", "/api/user/", ada, "Idempotency-Key", strings.Trim(key[1], `"`))} {
-		if again.Body != made.Body || again.Header.Get("ETag") != made.Header.Get("ETag") ||
-			again.Header.Get("Location") != made.Header.Get("Location") {
-			t.Errorf("%q %v, before %q %v", again.Body, again.Header, made.Body, made.Header)
+	for _, key := range []string{quoted, bare} {
+		again := r.Must(201, "POST", "/api/user/", ada, "Idempotency-Key", key)
+		if again.Body != made.Body {
+			t.Errorf("create repeated with %s: got %q, want %q", key, again.Body, made.Body)
+		}
+		for _, name := range []string{"ETag", "Location"} {
+			if got, want := again.Header.Get(name), made.Header.Get(name); got != want {
+				t.Errorf("create repeated with %s: got the %s %s, want %s", key, name, got, want)
+			}
 		}
 	}
-	if again := r.Must(200, "PATCH", "/api/user/13AE742", `{"group":8}`, "Idempotency-Key", "other"); again.Header.Get("ETag") !=
-		changed.Header.Get("ETag") {
-		t.Errorf("%v, before %v", again.Header, changed.Header)
+
+	patched := r.Must(200, "PATCH", "/api/user/13AE742", `{"group":8}`, "Idempotency-Key", "other")
+	if got, want := patched.Header.Get("ETag"), changed.Header.Get("ETag"); got != want {
+		t.Errorf("update repeated as a PATCH: got the ETag %s, want %s", got, want)
 	}
-	r.Must(422, "DELETE", "/api/user/13AE742", "", key...)
-	nameless := `{"name":"n","email":"e","group":1}`
-	first, second := r.Must(201, "POST", "/api/user/", nameless, key...), r.Must(201, "POST", "/api/user/", nameless, key...)
-	third := r.Must(201, "POST", "/api/user/", nameless, "Idempotency-Key", "another")
-	if first.Body != second.Body || first.Body == third.Body {
-		t.Errorf("%s %s %s", first.Body, second.Body, third.Body)
+	r.Must(422, "DELETE", "/api/user/13AE742", "", "Idempotency-Key", quoted)
+
+	const withoutID = `{"name":"n","email":"e","group":1}`
+	first := r.Must(201, "POST", "/api/user/", withoutID, "Idempotency-Key", quoted)
+	if again := r.Must(201, "POST", "/api/user/", withoutID, "Idempotency-Key", quoted); again.Body != first.Body {
+		t.Errorf("create without an id, repeated: got %s, want %s", again.Body, first.Body)
 	}
+	if other := r.Must(201, "POST", "/api/user/", withoutID, "Idempotency-Key", "another"); other.Body == first.Body {
+		t.Errorf("create without an id, with another key: got %s again, want a new user", other.Body)
+	}
+
 	r.Must(204, "DELETE", "/api/user/13AE742", "", "Idempotency-Key", "gone")
 	r.Must(204, "DELETE", "/api/user/13AE742", "", "Idempotency-Key", "gone")
 	r.Must(404, "DELETE", "/api/user/13AE742", "", "Idempotency-Key", "later")
+}
+
+func TestInvalidKeysAreRejected(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+
 	for _, bad := range []string{"", `""`, "a b", strings.Repeat("x", 256), "é"} {
 		r.Must(400, "POST", "/api/user/", ada, "Idempotency-Key", bad)
 		r.Must(400, "DELETE", "/api/user/a", "", "Idempotency-Key", bad)
@@ -61,9 +78,11 @@ func TestBatchWithAKeyIsRejected(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	got := r.Must(400, "POST", "/api/user/batch", `{"op":"create","user":{"name":"n","email":"e","group":1}}`,
 		"Idempotency-Key", "k")
-	count := r.Must(200, "GET", "/api/user/count", "").Body
-	if !strings.Contains(got.Body, "Idempotency-Key") || count != "{\"count\":0}\n" {
-		t.Errorf("%s%s", got.Body, count)
+	if !strings.Contains(got.Body, "Idempotency-Key") {
+		t.Errorf("got %s, want a problem that names the header", got.Body)
+	}
+	if count := r.Must(200, "GET", "/api/user/count", "").Body; count != "{\"count\":0}\n" {
+		t.Errorf("got %s, want no users", count)
 	}
 }
 
@@ -120,8 +139,11 @@ func TestIdempotencyKeysBelongToTheCaller(t *testing.T) {
 			seen[created.Body] = true
 		}
 
-		if results[0] != results[1] || len(seen) != i+1 {
-			t.Errorf("caller %d: %q, with %d users created", i, results, len(seen))
+		if results[1] != results[0] {
+			t.Errorf("caller %d: the retry got %q, want %q", i, results[1], results[0])
+		}
+		if len(seen) != i+1 {
+			t.Errorf("caller %d: got %d users in all, want %d", i, len(seen), i+1)
 		}
 	}
 }
@@ -136,7 +158,7 @@ func TestIDsWithoutAuthenticationAreAsReleased(t *testing.T) {
 	id := idempotentRequestID("a", key)
 	const want = "567b73b8-cef0-87a0-83a9-96e6acb6442f 9a2a77afb0d50c76464e852f250f1799"
 	if got := newUserID(key) + " " + hex.EncodeToString(id[:]); got != want {
-		t.Errorf("found %s", got)
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 

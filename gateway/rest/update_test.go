@@ -16,8 +16,11 @@ func TestUpdateAtTheUsersURLWithPlainJSON(t *testing.T) {
 		headers := []string{"Content-Type", "application/json; charset=utf-8", "If-Match", tag, "Idempotency-Key", "k"}
 
 		got := r.Must(200, method, path, `{"group":8}`, headers...)
-		if got.Body != strings.Replace(ada, "7}", "8}", 1)+"\n" || got.Header.Get("Content-Location") != "" {
-			t.Errorf("%s: got %+v, want only the group changed, and no other location", method, got)
+		if want := strings.Replace(ada, "7}", "8}", 1) + "\n"; got.Body != want {
+			t.Errorf("%s: got %s, want %s", method, got.Body, want)
+		}
+		if location := got.Header.Get("Content-Location"); location != "" {
+			t.Errorf("%s: got the Content-Location %s, want none", method, location)
 		}
 		retried := r.Must(200, "PUT", "/api/user", `{"id":"13AE742","group":8}`, headers...)
 		if retried.Header.Get("ETag") != got.Header.Get("ETag") {

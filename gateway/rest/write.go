@@ -1,12 +1,10 @@
 package rest
 
 import (
-	"crypto/sha256"
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
-
-	"github.com/google/uuid"
 
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
@@ -25,119 +23,136 @@ type writeKind struct {
 	success  int   // HTTP status
 }
 
-var (
-	createKind = writeKind{wire.Create, wire.HasName | wire.HasEmail | wire.HasGroup, http.StatusCreated}
-	updateKind = writeKind{wire.Update, api.HasID, http.StatusOK}
-	patchKind  = writeKind{wire.Update, 0, http.StatusOK} // the id is in the path
-	deleteKind = writeKind{wire.Delete, api.HasID, http.StatusNoContent}
+// wholeUser is the fields that every user has, apart from its id.
+const wholeUser = wire.HasName | wire.HasEmail | wire.HasGroup
 
-	replaceKind = writeKind{wire.Replace, api.HasID | createKind.required, http.StatusOK}
+var (
+	createKind  = writeKind{op: wire.Create, required: wholeUser, success: http.StatusCreated}
+	updateKind  = writeKind{op: wire.Update, required: api.HasID, success: http.StatusOK}
+	patchKind   = writeKind{op: wire.Update, success: http.StatusOK} // an update whose id is in the path
+	deleteKind  = writeKind{op: wire.Delete, required: api.HasID, success: http.StatusNoContent}
+	replaceKind = writeKind{op: wire.Replace, required: api.HasID | wholeUser, success: http.StatusOK} // only in a batch
 )
 
-// kindOfRequest returns the kind of write that a request stands for, and the media type of its body.
-func kindOfRequest(method, pathID string) (kind writeKind, mediaType string) {
-	switch method {
-	case http.MethodPost:
-		return createKind, jsonType
-	case http.MethodPut:
-		if pathID != "" {
-			return patchKind, jsonType
-		}
-		return updateKind, jsonType
-	case http.MethodPatch:
-		return patchKind, mergePatchType
-	}
-	return deleteKind, ""
+// userWrite is the write of one user that a request asks for.
+type userWrite struct {
+	kind       writeKind
+	user       wire.Record
+	fields     uint8 // which fields of user to write, and what the caller may do to private attributes
+	bodyBytes  int
+	conditions api.Preconditions
+	key        string // the Idempotency-Key; "" if there is none
 }
 
 // writeUser handles every write of a single user: POST creates, PUT and PATCH update, and DELETE deletes.
+//
+// Each of the first four phases can reject the request. Nothing has been sent to a node by then, so such a write has
+// certainly not been executed.
 func writeUser(service *Service, c *call) response {
-	kind, mediaType := kindOfRequest(c.req.Method, c.pathID)
-	var user wire.Record
-	fields, size, invalid := readUser(service, c, kind, mediaType, &user)
-	if invalid != nil {
-		return *invalid
+	// Read the user.
+	var w userWrite
+	if rejection := readUser(service, c, &w); rejection != nil {
+		return *rejection
 	}
-	if kind.op == wire.Update {
-		c.bodyID = user.ID // set now for the audit log, in case a header is invalid; a create's id is set below
+	if w.kind.op == wire.Update {
+		c.bodyID = w.user.ID // the audit log names the user of an update even if a header is invalid
 	}
 
-	// Parse the headers.
-	conditions, invalid := parsePreconditions(c.req.Header, api.MaxTags)
-	if invalid != nil {
-		return *invalid
+	// Read the headers. A new user may get its id from the key, so that a retry creates the same user.
+	var badConditions, badKey *response
+	w.conditions, badConditions = parsePreconditions(c.req.Header, api.MaxTags)
+	w.key, badKey = parseIdempotencyKey(c.req)
+	if rejection := cmp.Or(badConditions, badKey); rejection != nil {
+		return *rejection
 	}
-	key, invalid := parseIdempotencyKey(c.req)
-	if invalid != nil {
-		return *invalid
+	if w.user.ID == "" {
+		w.user.ID = newUserID(w.key)
 	}
-	if user.ID == "" {
-		user.ID = newUserID(key)
-	}
-	c.bodyID = user.ID
+	c.bodyID = w.user.ID
 
-	// Execute the write.
-	fields |= privateBits(c)
-	if denied := forbiddenWrite(fields, &user, service.Router.Views.Load().Private.Keys); denied != nil {
-		return *denied
+	// Check that the caller may write these fields, and that the request's stamp has not expired during the upload.
+	views := service.Router.Views.Load()
+	w.fields |= privateBits(c)
+	forbidden := forbiddenWrite(w.fields, &w.user, views.Private.Keys)
+	if rejection := cmp.Or(forbidden, stampProblem(c)); rejection != nil {
+		return *rejection
 	}
-	if stale := stampProblem(c); stale != nil {
-		return *stale
-	}
-	s, _ := shard.ShardOf(service.Router.Layout, user.ID)
-	values := unique.MostGained(service.Router.Views.Load().Constraints.List, (*shard.Record)(&user))
-	ticket := admit.WithRequests(ticketFor(service, c, admit.Write, s, size), values)
+
+	// Wait for admission. Each unique value that the user may gain costs a further request, which reserves it.
+	userShard, _ := shard.ShardOf(service.Router.Layout, w.user.ID)
+	reservations := unique.MostGained(views.Constraints.List, (*shard.Record)(&w.user))
+	ticket := admit.WithRequests(ticketFor(service, c, admit.Write, userShard, w.bodyBytes), reservations)
 	if !admission.Enter(service.Gate, &c.pass, ticket, c.req) {
 		return *rejectionFor(&c.pass)
 	}
 
+	// Send the write to the shard's leader.
 	c.wave = router.NextWave(c.wave, 1)
 	limitWave(c.wave, c, deadlineOf(&c.pass))
 	op := &c.wave.Operations[0]
-	op.Message = wire.Message{Kind: wire.Write, Shard: uint64(s), Request: c.requestID, Op: kind.op, Fields: fields,
-		Record: user}
-	op.Conditions = conditions
-	if key != "" {
-		op.Message.Request = idempotentRequestID(user.ID, key)
-	}
+	setOperation(op, &w, userShard, c.requestID)
 	router.Do(service.Router, c.wave, c.start)
 
-	// Build the response.
-	resp := outcomeResponse(user.ID, op, kind.success, includeOf(service, c.include), c.body[:0])
-	if resp.status == kind.success && kind.op != wire.Delete {
-		finishWriteResponse(c.req, kind, user.ID, &resp)
+	// Respond with its outcome.
+	resp := outcomeResponse(w.user.ID, op, w.kind.success, includeOf(service, c.include), c.body[:0])
+	if resp.status == w.kind.success && w.kind != deleteKind {
+		addUserURL(&resp, c.req, &w)
+		applyPreference(&resp, c.req)
 	}
 	return resp
 }
 
-// readUser decodes and validates the user of a write. It returns the fields to write, and the size of the body.
-func readUser(service *Service, c *call, kind writeKind, mediaType string, user *wire.Record) (uint8, int, *response) {
-	if kind.op == wire.Delete {
-		user.ID = c.pathID
-		if err := shard.CheckID(user.ID); err != nil && !shard.IsLegacyID(user.ID) {
-			return 0, 0, invalidIDProblem(err)
+// readUser fills in a write's kind, user, fields and size, from the request's method, path and body. It returns the
+// response to an invalid request, or nil.
+func readUser(service *Service, c *call, w *userWrite) *response {
+	w.kind = kindOfRequest(c.req.Method, c.pathID)
+	if w.kind == deleteKind {
+		w.user.ID = c.pathID
+		if err := shard.CheckID(c.pathID); err != nil && !shard.IsLegacyID(c.pathID) {
+			return invalidIDProblem(err)
 		}
-		return 0, 0, nil
+		return nil
 	}
 
-	body, invalid := readBody(bodyLimits{mediaType, api.MaxBodyBytes, service.bodies}, c.req)
-	if invalid != nil {
-		return 0, 0, invalid
+	limits := bodyLimits{mediaType: jsonType, maxBytes: api.MaxBodyBytes, large: service.bodies}
+	if c.req.Method == http.MethodPatch {
+		limits.mediaType = mergePatchType
 	}
+	body, rejection := readBody(limits, c.req)
+	if rejection != nil {
+		return rejection
+	}
+	w.bodyBytes = len(body)
 	c.start = admission.ArrivalTime(c.peer, c.intakeWait, host.Clock()) // the upload is not part of the deadline
 
-	decoded, fields, badFields, err := api.DecodeUser(&c.decoder, body, kind.required)
+	user, present, badFields, err := api.DecodeUser(&c.decoder, body, w.kind.required)
 	if err != nil {
 		err = fmt.Errorf("%w%s", err, quotingAdvice(body))
 	}
-	*user = decoded
-	fields, badFields = api.PrepareWrite(kind.op, user, fields, badFields)
-	if kind == patchKind {
-		badFields = append(badFields, checkPathID(c.pathID, user.ID)...)
-		user.ID = c.pathID
+	w.user = user
+	w.fields, badFields = api.PrepareWrite(w.kind.op, &w.user, present, badFields)
+	if w.kind == patchKind {
+		badFields = append(badFields, checkPathID(c.pathID, w.user.ID)...)
+		w.user.ID = c.pathID
 	}
 
-	return fields, len(body), userProblem(c.req.Method, badFields, err)
+	return userProblem(c.req.Method, badFields, err)
+}
+
+// kindOfRequest returns the kind of write that a request stands for.
+func kindOfRequest(method, pathID string) writeKind {
+	switch method {
+	case http.MethodPost:
+		return createKind
+	case http.MethodPut:
+		if pathID == "" {
+			return updateKind
+		}
+		return patchKind
+	case http.MethodPatch:
+		return patchKind
+	}
+	return deleteKind
 }
 
 // checkPathID validates the id in the path of an update. The body may repeat that id, so that a client can send back
@@ -163,22 +178,31 @@ func userProblem(operation string, badFields []api.FieldError, err error) *respo
 	return nil
 }
 
-// finishWriteResponse adds the user's URL to the response to a successful create or update, unless the request went to
-// that URL. It drops the body if the client prefers that.
-func finishWriteResponse(r *http.Request, kind writeKind, id string, resp *response) {
-	switch kind {
-	case createKind:
-		resp.location = relativeUserURL(r, id)
-	case updateKind:
-		resp.contentLocation = relativeUserURL(r, id)
+// setOperation makes op execute a write. The nodes apply each request id only once. With an Idempotency-Key, the id is
+// derived from the key instead of being this request's own, so that the client's retries share it.
+func setOperation(op *router.Operation, w *userWrite, userShard int, requestID wire.RequestID) {
+	if w.key != "" {
+		requestID = idempotentRequestID(w.user.ID, w.key)
 	}
 
-	if prefer := r.Header["Prefer"]; prefer != nil && prefersMinimal(prefer) {
-		resp.body = nil
-		resp.minimal = true
-		if resp.status == http.StatusOK {
-			resp.status = http.StatusNoContent
-		}
+	op.Conditions = w.conditions
+	op.Message = wire.Message{
+		Kind:    wire.Write,
+		Shard:   uint64(userShard),
+		Request: requestID,
+		Op:      w.kind.op,
+		Fields:  w.fields,
+		Record:  w.user,
+	}
+}
+
+// addUserURL adds the user's URL to the response to a successful write, unless the request went to that URL.
+func addUserURL(resp *response, r *http.Request, w *userWrite) {
+	switch w.kind {
+	case createKind:
+		resp.location = relativeUserURL(r, w.user.ID)
+	case updateKind:
+		resp.contentLocation = relativeUserURL(r, w.user.ID)
 	}
 }
 
@@ -189,6 +213,20 @@ func relativeUserURL(r *http.Request, id string) string {
 		return id
 	}
 	return "user/" + id
+}
+
+// applyPreference drops the body of the response to a successful write, if the client prefers that.
+func applyPreference(resp *response, r *http.Request) {
+	prefer := r.Header["Prefer"]
+	if prefer == nil || !prefersMinimal(prefer) {
+		return
+	}
+
+	resp.body = nil
+	resp.minimal = true
+	if resp.status == http.StatusOK {
+		resp.status = http.StatusNoContent
+	}
 }
 
 // prefersMinimal reports whether Prefer headers request return=minimal. Only the first occurrence of a preference
@@ -202,69 +240,4 @@ func prefersMinimal(values []string) bool {
 		}
 	}
 	return false
-}
-
-// The gateway keeps no state for an Idempotency-Key. It derives the request id from the key, so a retry has the same id
-// at any gateway, and the nodes apply each request id only once (rule R18).
-
-const maxKeyBytes = 255
-
-// parseIdempotencyKey returns the Idempotency-Key without its optional quotes, or "" if the header is absent. If the
-// request is authenticated, the caller is appended, so that the keys of different callers never collide.
-func parseIdempotencyKey(r *http.Request) (string, *response) {
-	values := r.Header["Idempotency-Key"]
-	if values == nil {
-		return "", nil
-	}
-
-	key := strings.TrimSpace(values[0])
-	if len(key) > 1 && key[0] == '"' && key[len(key)-1] == '"' {
-		key = key[1 : len(key)-1]
-	}
-
-	if len(values) > 1 || !isVisibleASCII(key, maxKeyBytes) {
-		const detail = "Idempotency-Key: expected a single value of 1 to 255 visible ASCII characters"
-		return "", newProblem(api.CodeInvalidParameter, detail)
-	}
-
-	if token, ok := tokenOf(r); ok {
-		key += "\x00" + token.Caller // unambiguous, because no key contains a NUL
-	}
-	return key, nil
-}
-
-// newUserID returns the id for a user created without one. It is random unless there is an idempotency key.
-func newUserID(key string) string {
-	if key == "" {
-		return uuid.NewString()
-	}
-	return uuid.NewHash(sha256.New(), api.IDNamespace, []byte(key), 8).String()
-}
-
-// idempotentRequestID returns the request id of a write with an idempotency key. The same key gives different request
-// ids for different users.
-func idempotentRequestID(userID, key string) (id wire.RequestID) {
-	sum := sha256.Sum256([]byte(userID + "\x00" + key)) // unambiguous, because no user id contains a NUL
-	copy(id[:], sum[:])
-	return id
-}
-
-// applyBatchKey gives a batch's lines the request ids for its Idempotency-Key, or rejects the batch. Nodes do not
-// remember a line that they rejected, so a retry could apply it after a later line of the same user.
-func applyBatchKey(key string, lines []batchLine) *response {
-	seen := make(map[string]bool, len(lines))
-	for i := range lines {
-		line, id := &lines[i], lines[i].user.ID
-		if !line.valid {
-			continue
-		}
-		if line.hasRandomID || seen[id] {
-			return newProblem(api.CodeInvalidParameter,
-				"Idempotency-Key: expected a different id in each line of the batch; no line was applied")
-		}
-		seen[id] = true
-		line.request = idempotentRequestID(id, key)
-	}
-
-	return nil
 }

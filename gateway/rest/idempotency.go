@@ -1,0 +1,80 @@
+package rest
+
+import (
+	"crypto/sha256"
+	"net/http"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/api"
+	"tandem/wire"
+)
+
+// The gateway keeps no state for an Idempotency-Key. It derives the request id from the key, so a retry has the same id
+// at any gateway, and the nodes apply each request id only once (rule R18).
+
+const maxKeyBytes = 255
+
+// parseIdempotencyKey returns the Idempotency-Key without its optional quotes, or "" if the header is absent. If the
+// request is authenticated, the caller is appended, so that the keys of different callers never collide.
+func parseIdempotencyKey(r *http.Request) (string, *response) {
+	values := r.Header["Idempotency-Key"]
+	if values == nil {
+		return "", nil
+	}
+
+	key := strings.TrimSpace(values[0])
+	if len(key) > 1 && key[0] == '"' && key[len(key)-1] == '"' {
+		key = key[1 : len(key)-1]
+	}
+
+	if len(values) > 1 || !isVisibleASCII(key, maxKeyBytes) {
+		const detail = "Idempotency-Key: expected a single value of 1 to 255 visible ASCII characters"
+		return "", newProblem(api.CodeInvalidParameter, detail)
+	}
+
+	if token, ok := tokenOf(r); ok {
+		key += "\x00" + token.Caller // unambiguous, because no key contains a NUL
+	}
+	return key, nil
+}
+
+// newUserID returns the id for a user created without one. It is random unless there is an idempotency key.
+func newUserID(key string) string {
+	if key == "" {
+		return uuid.NewString()
+	}
+
+	const customVersion = 8 // RFC 9562, section 5.8
+	return uuid.NewHash(sha256.New(), api.IDNamespace, []byte(key), customVersion).String()
+}
+
+// idempotentRequestID returns the request id of a write with an idempotency key. The same key gives different request
+// ids for different users.
+func idempotentRequestID(userID, key string) (id wire.RequestID) {
+	sum := sha256.Sum256([]byte(userID + "\x00" + key)) // unambiguous, because no user id contains a NUL
+	copy(id[:], sum[:])
+	return id
+}
+
+// applyBatchKey gives a batch's lines the request ids for its Idempotency-Key, or rejects the batch. Nodes do not
+// remember a line that they rejected, so a retry could apply it after a later line of the same user.
+func applyBatchKey(key string, lines []batchLine) *response {
+	seen := make(map[string]bool, len(lines))
+	for i := range lines {
+		line := &lines[i]
+		id := line.user.ID
+		if !line.valid {
+			continue
+		}
+		if line.hasRandomID || seen[id] {
+			return newProblem(api.CodeInvalidParameter,
+				"Idempotency-Key: expected a different id in each line of the batch; no line was applied")
+		}
+		seen[id] = true
+		line.request = idempotentRequestID(id, key)
+	}
+
+	return nil
+}
