@@ -83,7 +83,7 @@ func NewGate(c Config, m metrics.Metrics) *Gate {
 
 // SetDeadline changes Config.Deadline, from which the gate tells a ticket's age.
 func SetDeadline(g *Gate, deadline time.Duration) {
-	g.inbox <- message{kind: setDeadline, took: int64(deadline)}
+	g.inbox <- message{kind: setDeadline, deadline: int64(deadline)}
 }
 
 // Snapshot returns a shallow copy of the gate's state. Read only its counters, because its queues are still shared.

@@ -16,7 +16,8 @@ const lateAfter = int64(250 * time.Millisecond)
 type message struct {
 	kind     messageKind
 	ticket   admit.Ticket
-	took     int64           // for finish and endTurn: how long the work ran, in ns; for setDeadline: its value
+	took     int64           // for finish and endTurn: how long the work ran, in ns
+	deadline int64           // for setDeadline, in ns
 	reply    chan decision   // has room for every reply, and identifies a waiter
 	snapshot chan admit.Gate // for inspect
 }
@@ -44,113 +45,142 @@ type decision struct {
 	overloaded  bool // for arrive and askOverload
 }
 
-// runGate owns the state of a gate. It never waits for a caller.
+// gateState is the state of a gate, which only runGate's goroutine may use.
+type gateState struct {
+	gate     admit.Gate
+	releases <-chan time.Time // nil while no request is held
+	turns    admit.Turns
+	turnDue  <-chan time.Time // nil while no bulk request waits
+}
+
+// runGate decides which requests run. It never waits for a caller.
 func runGate(g *Gate, limits admit.Limits) {
-	gate := admit.New(limits)
-	var releases <-chan time.Time // nil while no request is held
-	var turns admit.Turns
-	var turnDue <-chan time.Time // nil while no bulk request waits
+	s := gateState{gate: admit.New(limits)}
 
 	for {
+		var m message
 		select {
-		case m := <-g.inbox:
-			now := host.Clock()
-			gate = handle(gate, m, now)
-			switch {
-			case m.kind == finish && admit.IsInteractive(m.ticket):
-				took := now - (m.ticket.Deadline - gate.Limits.Deadline)
-				turns = admit.NoteRequest(turns, took, now)
-				if took >= min(gate.Limits.Deadline, lateAfter) {
-					g.LateAt.Store(new(delays.Note(*g.LateAt.Load(), time.Now())))
-				}
-			case m.kind == askTurn:
-				turns, turnDue = startTurns(admit.AskTurn(turns, m.reply, m.ticket.Cost, now), now)
-			case m.kind == endTurn:
-				turns, turnDue = startTurns(admit.EndTurn(turns, m.ticket.Cost, m.took, now), now)
-			}
-			if m.kind == hold && releases == nil {
-				releases = time.Tick(admit.ReleaseEvery)
-			}
-			if busy := gate.InFlight >= router.BusyFrom; busy != *g.busy.Load() {
-				g.busy.Store(new(busy))
+		case m = <-g.inbox:
+		case <-s.turnDue:
+			startTurns(&s, host.Clock())
+			continue
+		case <-s.releases:
+			releaseHeld(&s, host.Clock())
+			continue
+		}
+
+		now := host.Clock()
+		switch m.kind {
+		case arrive:
+			onArrive(&s, &m, now)
+
+		case withdraw:
+			if next, withdrawn := admit.Withdraw(s.gate, m.ticket, m.reply); withdrawn {
+				s.gate = next
+				m.reply <- decision{verdict: admit.Expired}
 			}
 
-		case <-turnDue:
-			turns, turnDue = startTurns(turns, host.Clock())
+		case finish:
+			s.gate = admit.Finish(s.gate, m.ticket, m.took)
+			wakeQueued(&s, now)
+			if admit.IsInteractive(m.ticket) { // bulk requests yield if these become slow
+				arrived := m.ticket.Deadline - s.gate.Limits.Deadline
+				s.turns = admit.NoteRequest(s.turns, now-arrived, now)
+				noteIfLate(g, now-arrived, s.gate.Limits.Deadline)
+			}
 
-		case <-releases:
-			var released admit.Released
-			gate, released = admit.Release(gate, host.Clock())
-			for _, who := range released.Who {
-				who.(chan decision) <- decision{hasRoom: released.HasRoom}
+		case hold:
+			s.gate = admit.EnqueueHeld(s.gate, m.reply, now)
+			if s.releases == nil {
+				s.releases = time.Tick(admit.ReleaseEvery)
 			}
-			if released.Last {
-				releases = nil
-			}
+
+		case retry:
+			d := decision{at: now}
+			s.gate, d.hasRoom = admit.SpendRetry(s.gate)
+			m.reply <- d
+
+		case askTurn:
+			s.turns = admit.AskTurn(s.turns, m.reply, m.ticket.Cost, now)
+			startTurns(&s, now)
+
+		case endTurn:
+			s.turns = admit.EndTurn(s.turns, m.ticket.Cost, m.took, now)
+			startTurns(&s, now)
+
+		case askOverload:
+			m.reply <- decision{at: now, overloaded: admit.IsOverloaded(&s.gate, now)}
+
+		case setDeadline:
+			s.gate.Limits.Deadline = m.deadline
+
+		case inspect:
+			m.snapshot <- s.gate
+		}
+
+		if busy := s.gate.InFlight >= router.BusyFrom; busy != *g.busy.Load() {
+			g.busy.Store(new(busy))
 		}
 	}
 }
 
-// startTurns wakes the bulk requests that may start, and returns the timer for the next one.
-func startTurns(turns admit.Turns, now int64) (admit.Turns, <-chan time.Time) {
-	turns, started, again := admit.StartTurns(turns, now)
-	for _, waiter := range started {
-		waiter.Who.(chan decision) <- decision{at: now}
-	}
-	if again == 0 {
-		return turns, nil
-	}
-
-	return turns, time.After(time.Duration(again - now))
-}
-
-// handle applies a message to the gate, and sends the replies that are due.
-func handle(gate admit.Gate, m message, now int64) admit.Gate {
+// onArrive starts, queues or rejects a new request.
+func onArrive(s *gateState, m *message, now int64) {
 	d := decision{at: now}
+	s.gate, d.verdict, d.startBy = admit.Arrive(s.gate, m.ticket, now)
+	d.overloaded = admit.IsOverloaded(&s.gate, now)
+	if d.verdict == admit.Wait {
+		s.gate = admit.Enqueue(s.gate, m.ticket, m.reply, d.startBy)
+	}
+	m.reply <- d
+}
 
-	switch m.kind {
-	case arrive:
-		gate, d.verdict, d.startBy = admit.Arrive(gate, m.ticket, d.at)
-		d.overloaded = admit.IsOverloaded(&gate, d.at)
-		if d.verdict == admit.Wait {
-			gate = admit.Enqueue(gate, m.ticket, m.reply, d.startBy)
+// wakeQueued sends their verdicts to the queued requests that can now start, or have expired.
+func wakeQueued(s *gateState, now int64) {
+	for s.gate.Queued != [admit.Classes]int{} {
+		var waiter admit.Waiter
+		var verdict admit.Verdict
+		s.gate, waiter, verdict = admit.Next(s.gate, now)
+		if verdict == admit.Wait {
+			return
 		}
-		m.reply <- d
+		tell(waiter.Who, decision{verdict: verdict, at: now})
+	}
+}
 
-	case withdraw:
-		if next, withdrawn := admit.Withdraw(gate, m.ticket, m.reply); withdrawn {
-			gate = next
-			m.reply <- decision{verdict: admit.Expired}
-		}
+// noteIfLate records in Gate.LateAt that a request has ended, if it missed its deadline or the latency target.
+func noteIfLate(g *Gate, latency, deadline int64) {
+	if latency >= min(deadline, lateAfter) {
+		g.LateAt.Store(new(delays.Note(*g.LateAt.Load(), time.Now())))
+	}
+}
 
-	case finish:
-		gate = admit.Finish(gate, m.ticket, m.took)
-		for gate.Queued != [admit.Classes]int{} {
-			var waiter admit.Waiter
-			gate, waiter, d.verdict = admit.Next(gate, d.at)
-			if d.verdict == admit.Wait {
-				break
-			}
-			waiter.Who.(chan decision) <- d
-		}
-
-	case hold:
-		gate = admit.EnqueueHeld(gate, m.reply, d.at)
-
-	case retry:
-		gate, d.hasRoom = admit.SpendRetry(gate)
-		m.reply <- d
-
-	case askOverload:
-		d.overloaded = admit.IsOverloaded(&gate, d.at)
-		m.reply <- d
-
-	case setDeadline:
-		gate.Limits.Deadline = m.took
-
-	case inspect:
-		m.snapshot <- gate
+// startTurns wakes the bulk requests that may start, and sets the timer for the next one.
+func startTurns(s *gateState, now int64) {
+	turns, started, again := admit.StartTurns(s.turns, now)
+	s.turns = turns
+	for _, waiter := range started {
+		tell(waiter.Who, decision{at: now})
 	}
 
-	return gate
+	s.turnDue = nil
+	if again != 0 {
+		s.turnDue = time.After(time.Duration(again - now))
+	}
 }
+
+// releaseHeld wakes the held requests whose rejection is now due.
+func releaseHeld(s *gateState, now int64) {
+	var released admit.Released
+	s.gate, released = admit.Release(s.gate, now)
+	for _, who := range released.Who {
+		tell(who, decision{hasRoom: released.HasRoom})
+	}
+	if released.Last {
+		s.releases = nil
+	}
+}
+
+// tell sends a decision to a waiting request. Package admit is pure and has no channels, so it keeps each waiter as an
+// opaque value. That is always the reply channel of the waiter's message.
+func tell(who any, d decision) { who.(chan decision) <- d }
