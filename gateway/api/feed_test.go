@@ -34,7 +34,7 @@ func ordinaryLines() [][]byte {
 }
 
 func TestFeedLinesRoundTrip(t *testing.T) {
-	at := time.Date(2027, 1, 5, 9, 30, 0, 120e6, time.UTC)
+	at := time.Date(2027, 1, 5, 9, 30, 0, int(120*time.Millisecond), time.UTC)
 	user := User{ID: feedUser.ID, Name: feedUser.Name, Email: feedUser.Email, Group: feedUser.Group}
 	meta := Meta{ETag: `"7-1042"`}
 	extended := user

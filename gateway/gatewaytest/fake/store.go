@@ -54,7 +54,7 @@ func NewStore(layout shard.Layout) *Store {
 func Greeting(name string) wire.Greeting {
 	return wire.Greeting{Least: wire.Least, Most: wire.Most, Cluster: "tandem", Role: "node", Name: name,
 		Incarnation: [16]byte{1}, Ring: shard.RingHash([]string{"db-0", "db-1", "db-2"}), Shards: 24,
-		Lease: 100e6, Grace: 120e6, Store: 1}
+		Lease: int64(100 * time.Millisecond), Grace: int64(120 * time.Millisecond), Store: 1}
 }
 
 // Respond returns the named node's response to a message.
