@@ -88,8 +88,8 @@ func newSimDisk(l shard.Layout, slow int64) simDisk {
 }
 
 // bootstrap writes the view service's initial entries, as a real node does when it founds a cluster.
-func (d *simDisk) bootstrap(l shard.Layout, members []uint64) {
-	for _, f := range views.InitialEntries(l, members) {
+func (d *simDisk) bootstrap(l shard.Layout, b views.Bootstrap) {
+	for _, f := range views.FoundingEntries(l, b) {
 		d.entries[f.Key] = f.Value
 	}
 }

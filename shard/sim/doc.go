@@ -54,11 +54,9 @@
 //
 // # Known failures
 //
-// These runs fail TestSimReplay. None loses a write. A change of the protocol alters every run, so a seed that
-// passes again proves no fix.
+// This run fails TestSimReplay, but loses no write. A change of the protocol alters every run, so a seed that passes
+// again proves no fix.
 //
-//   - -sim.with=resize,protocol-7 -sim.seed=1803086000523, and -sim.with=resize,previous -sim.seed=1863215541537: a
-//     node of a new cluster crashes before witnesses are active, which leaves a shard on one disk.
 //   - -sim.with=healing,protocol-7 -sim.seed=607987825723234440: after four faults, a replacement waits for a nearly
 //     full node, whose own replacement is refused meanwhile. The operator of this run frees no space.
 package sim

@@ -133,15 +133,14 @@ var modes = []struct {
 	{withUniqueArrays | withUniqueOptions | withResize, 30},
 }
 
-func TestRunsUseTheNewestProtocol(t *testing.T) {
+func TestRunsStartAtTheNewestProtocol(t *testing.T) {
 	for _, m := range modes {
 		if m.has(earlier | protocol8) {
 			continue
 		}
 
 		w := newSim(run{m.options, 1}, nil, -1)
-		w.until(2000 * ms)
-		if got := w.newest().Version; got != shard.NewestVersion {
+		if got := w.nodes[0].service.State.Version; got != shard.NewestVersion {
 			t.Errorf("options %q: got protocol %d, want %d", m.options, got, shard.NewestVersion)
 		}
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -26,35 +27,41 @@ func applyRenew(b views.State, numbers []uint64) (views.State, error) {
 	return b, nil
 }
 
+// fixedVersion returns the protocol version that the cluster has from its founding on. It returns 0 for the static runs
+// that begin at views.InitialVersion, some of which upgrade their nodes.
+func (w *simWorld) fixedVersion() uint64 {
+	mayBeOldest := !w.plan.movable && !w.hasUnique()
+	hasOldNodes := w.plan.raise > 0 || w.plan.oldPeers || w.seed%16 == 6
+
+	switch {
+	case mayBeOldest && (hasOldNodes || w.options.has(previous)):
+		return 0
+	case w.options.has(previous) && !w.hasUnique() && w.seed%8 == 5:
+		return shard.ResizesSince
+	case w.options.has(previous):
+		return shard.SafeRepairSince
+	case w.options.has(protocol6):
+		return shard.RecoverySince
+	case w.options.has(protocol7):
+		return shard.HealingSince
+	case w.options.has(protocol8):
+		return shard.ElementsSince
+	}
+
+	return shard.NewestVersion
+}
+
 // load creates a node's view service for the binary that the node now runs. If that binary is too old, it is upgraded,
 // as an operator would do.
 func (w *simWorld) load(n *simNode) {
 	if w.plan.raise > 0 && w.chance(60) && !w.loadEnded {
 		n.maxVersion = views.InitialVersion + min(uint64(w.rng.IntN(4)), 1)
 	}
+	n.maxVersion = cmp.Or(w.fixedVersion(), n.maxVersion)
+
 	timing := views.DefaultTiming
 	if w.plan.movable {
-		n.maxVersion, timing.Gone = shard.SafeRepairSince, goneAfter
-		timing.Stalled = goneAfter
-		if w.options.has(previous) && w.seed%8 == 5 { // a cluster whose upgrade is not finished
-			n.maxVersion = shard.ResizesSince
-		}
-	}
-	if w.hasUnique() {
-		n.maxVersion = shard.UniqueSince
-	}
-	upgrading := w.plan.raise > 0 || w.plan.oldPeers || w.seed%16 == 6
-	if !w.options.has(previous) && (n.maxVersion >= shard.SafeRepairSince || !upgrading) {
-		n.maxVersion = shard.NewestVersion
-		if w.options.has(protocol8) {
-			n.maxVersion = shard.ElementsSince
-		}
-		if w.options.has(protocol7) {
-			n.maxVersion = shard.HealingSince
-		}
-		if w.options.has(protocol6) {
-			n.maxVersion = shard.RecoverySince
-		}
+		timing.Gone, timing.Stalled = goneAfter, goneAfter
 	}
 	if !w.options.has(unattended) { // the other runs are too short for the default
 		timing.CheckpointEvery = 400 * ms

@@ -11,6 +11,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/shard/views"
 )
 
 // The simulator drives the real replica.Step, lease.Step and views.Step of a whole cluster in virtual time. It models
@@ -348,8 +349,9 @@ func (w *simWorld) open() {
 		w.nodes = append(w.nodes, newSimNode(w, i))
 		members[i] = w.nodes[i].member
 	}
+	founding := views.Bootstrap{Members: members[:w.plan.layout.Nodes], Version: w.fixedVersion()}
 	for i := range w.plan.layout.Nodes {
-		w.nodes[i].disk.bootstrap(w.plan.layout, members[:w.plan.layout.Nodes])
+		w.nodes[i].disk.bootstrap(w.plan.layout, founding)
 		w.boot(i)
 	}
 	for g := range w.plan.gateways {

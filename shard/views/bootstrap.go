@@ -1,6 +1,7 @@
 package views
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -15,19 +16,23 @@ import (
 type Bootstrap struct {
 	Members []uint64 // member ids of the stores that create the cluster (its founders), by node
 	Tagged  bool     // the cluster's ETags will include part of its incarnation (see shard.TaggedIncarnation)
+	Version uint64   // the protocol version that the cluster starts at; 0 stands for InitialVersion
 	Join    bool
 	Reason  string // what the store is waiting for, if it must wait
 }
+
+// foundsAnyVersionSince is the first protocol version whose binaries can found a cluster at another version than
+// InitialVersion. With an earlier founder, the cluster starts there, and raiseVersion takes it further.
+const foundsAnyVersionSince = 9
 
 // DecideBootstrap decides what the store self, which has no Raft state, must do (rule R14). greetings has the latest
 // handshake of each node.
 //
 // A cluster is founded only when all stores have responded and none belongs to a cluster. Node 0 then chooses the
-// founders, so that two nodes can never choose differently, and the others adopt its choice. Node 0 sets
-// Bootstrap.Tagged unless some node's binary is too old to support it.
+// founders and the version, so that two nodes can never choose differently, and the others adopt its choice.
 func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bootstrap {
 	members := make([]uint64, l.Nodes)
-	tagged := true
+	shared := uint64(shard.NewestVersion) // the highest version that all nodes support
 	var missing []int
 
 	for node, g := range greetings {
@@ -40,7 +45,7 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 			founded = founded && shard.NodeOf(id) == i
 		}
 		if founded && slices.Contains(g.Founders, self) {
-			return Bootstrap{Members: slices.Clone(g.Founders), Tagged: shard.IsTagged(g.Incarnation)}
+			return adoptBootstrap(l, g)
 		}
 		if founded {
 			return Bootstrap{Join: true}
@@ -52,8 +57,8 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 			members[node] = self
 		case shard.NodeOf(g.Member) != node:
 			missing = append(missing, node)
-		case g.Most < shard.TaggedSince:
-			tagged = false
+		default:
+			shared = min(shared, g.Most)
 		}
 	}
 
@@ -71,7 +76,30 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 		return Bootstrap{Reason: "all nodes have responded; waiting for node 0 to bootstrap the cluster"}
 	}
 
-	return Bootstrap{Members: members, Tagged: tagged}
+	b := Bootstrap{Members: members, Tagged: shared >= shard.TaggedSince}
+	if shared >= foundsAnyVersionSince {
+		b.Version = shared
+	}
+
+	return b
+}
+
+// versionByte is the byte of a cluster's incarnation into which Bootstrap.Version is mixed, by XOR. The incarnation
+// thus identifies the whole initial state. A founder that was downgraded before it could adopt that state derives
+// another incarnation, so that no node accepts it.
+const versionByte = 15
+
+// adoptBootstrap returns the choice with which the sender of a greeting has founded its cluster. The cluster's version
+// may have risen since.
+func adoptBootstrap(l shard.Layout, g shard.Greeting) Bootstrap {
+	b := Bootstrap{Members: slices.Clone(g.Founders), Tagged: shard.IsTagged(g.Incarnation)}
+
+	plain := initialState(l, b).Incarnation
+	if slices.Equal(plain[:versionByte], g.Incarnation[:versionByte]) {
+		b.Version = uint64(plain[versionByte] ^ g.Incarnation[versionByte])
+	}
+
+	return b
 }
 
 // Founders returns the member ids, by node, with which a cluster was bootstrapped. A founding node that missed the
@@ -86,37 +114,36 @@ func Founders(state State) []uint64 {
 	return members
 }
 
-// InitialEntries is like FoundingEntries with Bootstrap.Tagged set to false.
-func InitialEntries(l shard.Layout, members []uint64) []SavedEntry {
-	state := initialState(l, members)
-
-	return snapshotEntries(state, members, 1)
-}
-
 // FoundingEntries returns the saved state that a new cluster starts from: a snapshot with the initial view of every
 // shard, and the founders as voters. It is deterministic, so each node computes it by itself.
 func FoundingEntries(l shard.Layout, b Bootstrap) []SavedEntry {
-	state := initialState(l, b.Members)
-	if b.Tagged {
-		state.Incarnation = shard.TaggedIncarnation(b.Members, state.Views)
-	}
-
-	return snapshotEntries(state, b.Members, 1)
+	return snapshotEntries(initialState(l, b), b.Members, 1)
 }
 
-func initialState(l shard.Layout, members []uint64) State {
+// InitialEntries returns the FoundingEntries of a cluster that has a founder of the oldest supported release.
+func InitialEntries(l shard.Layout, members []uint64) []SavedEntry {
+	return FoundingEntries(l, Bootstrap{Members: members})
+}
+
+func initialState(l shard.Layout, b Bootstrap) State {
 	state := State{
 		Index:   1,
-		Version: InitialVersion,
-		Members: slices.Clone(members),
-		Starts:  make([]Start, len(members)),
-		Speaks:  make([]uint64, len(members)),
+		Version: cmp.Or(b.Version, InitialVersion),
+		Members: slices.Clone(b.Members),
+		Starts:  make([]Start, len(b.Members)),
+		Speaks:  make([]uint64, len(b.Members)),
 		Views:   make([]shard.View, l.Shards),
 	}
 	for s := range state.Views {
 		state.Views[s] = shard.InitialView(l, s)
 	}
-	state.Incarnation = shard.Incarnation(members, state.Views)
+	state.Tenures = nextTenures(&state, state.Views)
+
+	state.Incarnation = shard.Incarnation(b.Members, state.Views)
+	if b.Tagged {
+		state.Incarnation = shard.TaggedIncarnation(b.Members, state.Views)
+	}
+	state.Incarnation[versionByte] ^= byte(b.Version)
 
 	return state
 }

@@ -48,32 +48,54 @@ func TestDecideBootstrap(t *testing.T) {
 	}
 }
 
-// TestFoundersAgreeOnTheKindOfIncarnation covers old and new binaries that bootstrap a cluster together.
-func TestFoundersAgreeOnTheKindOfIncarnation(t *testing.T) {
+func TestFoundersAgreeOnTheInitialState(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 6}
 	a, b, c := shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{3})
 
-	for _, most := range []uint64{shard.TaggedSince - 1, shard.TaggedSince} {
-		first := DecideBootstrap(l, a, []shard.Greeting{{}, {Member: b, Most: shard.TaggedSince}, {Member: c, Most: most}})
-		entries := FoundingEntries(l, first)
-		service, err := Load(Process{Member: a, Most: InitialVersion}, l, DefaultTiming, entries, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, k := range []struct {
+		name    string
+		most    uint64 // of the third founder
+		version uint64
+		tagged  bool
+	}{
+		{name: "a founder without tagged ETags", most: shard.TaggedSince - 1, version: InitialVersion},
+		{name: "the first with tagged ETags", most: shard.TaggedSince, version: InitialVersion, tagged: true},
+		{name: "the last that always starts low", most: foundsAnyVersionSince - 1, version: InitialVersion, tagged: true},
+		{name: "equal founders", most: shard.NewestVersion, version: shard.NewestVersion, tagged: true},
+		{name: "a later founder", most: shard.NewestVersion + 1, version: shard.NewestVersion, tagged: true},
+	} {
+		t.Run(k.name, func(t *testing.T) {
+			greetings := []shard.Greeting{{}, {Member: b, Most: shard.NewestVersion}, {Member: c, Most: k.most}}
+			first := DecideBootstrap(l, a, greetings)
+			entries := FoundingEntries(l, first)
+			service, err := Load(Process{Member: a, Most: shard.NewestVersion}, l, DefaultTiming, entries, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
 
-		allNew := most >= shard.TaggedSince
-		if got := shard.TagSuffix(service.State.Incarnation); (got != "") != allNew {
-			t.Errorf("with a node of version %d: got tag suffix %q, want one only if all nodes support it", most, got)
-		}
-		if !allNew && !sameEntries(entries, InitialEntries(l, first.Members)) {
-			t.Error("the initial state differs from the one that the old binary creates")
-		}
+			state := service.State
+			if state.Version != k.version {
+				t.Errorf("got version %d, want %d", state.Version, k.version)
+			}
+			if got := shard.IsTagged(state.Incarnation); got != k.tagged {
+				t.Errorf("got tagged ETags %v, want %v", got, k.tagged)
+			}
 
-		founder := shard.Greeting{Member: a, Founders: first.Members, Incarnation: service.State.Incarnation}
-		follower := DecideBootstrap(l, b, []shard.Greeting{founder, {}, {}})
-		if !sameEntries(entries, FoundingEntries(l, follower)) {
-			t.Errorf("with a node of version %d: a follower's initial state differs from node 0's", most)
-		}
+			founder := shard.Greeting{Member: a, Founders: first.Members, Incarnation: state.Incarnation}
+			follower := DecideBootstrap(l, b, []shard.Greeting{founder, {}, {}})
+			if !sameEntries(entries, FoundingEntries(l, follower)) {
+				t.Error("a follower's initial state differs from node 0's")
+			}
+
+			// Releases before foundsAnyVersionSince derive this one.
+			released := shard.Incarnation(first.Members, state.Views)
+			if k.tagged {
+				released = shard.TaggedIncarnation(first.Members, state.Views)
+			}
+			if got, want := state.Incarnation == released, k.version == InitialVersion; got != want {
+				t.Errorf("got the incarnation of an earlier release %v, want %v", got, want)
+			}
+		})
 	}
 }
 

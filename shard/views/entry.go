@@ -12,7 +12,7 @@ import (
 	"tandem/shard"
 )
 
-// InitialVersion is the version of the wire protocol that a new cluster runs.
+// InitialVersion is the oldest version of the protocol that a cluster can run.
 const InitialVersion = 3
 
 // ErrVersion means that this binary must not take part in the cluster: it does not support the cluster's protocol

@@ -383,7 +383,7 @@ func TestIndexesAreEncodedWithEveryKindOfState(t *testing.T) {
 func TestRecoveryKeepsTheLatestIndexes(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 3}
 	members := []uint64{shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{3})}
-	early := initialState(l, members)
+	early := initialState(l, Bootstrap{Members: members})
 	early.Indexes, early.IndexRevision = bothIndexes, 2
 	late := withFields(withIndexes(early))
 	late.Index = 50

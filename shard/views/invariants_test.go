@@ -13,7 +13,7 @@ func runningService() Service {
 	l := shard.Layout{Nodes: 3, Shards: 3}
 	members := []uint64{memberID(0, 1), memberID(1, 1), memberID(2, 2)}
 
-	state := initialState(l, members)
+	state := initialState(l, Bootstrap{Members: members})
 	state.Index = 10
 	state.Starts[0] = Start{Number: 2, Nonce: 7}
 	state.Starts[1] = Start{Number: 5, Nonce: 8}

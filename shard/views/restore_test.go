@@ -13,7 +13,7 @@ func TestRecoveredState(t *testing.T) {
 	successor := shard.MemberID(1, [16]byte{4})
 
 	// Node 1 continues with a store that was replaced later, and node 2 has none.
-	early := initialState(l, []uint64{a, b, c})
+	early := initialState(l, Bootstrap{Members: []uint64{a, b, c}})
 	late := early
 	late.Index, late.Version = 50, InitialVersion+1
 	late.Members, late.Replaced = []uint64{a, successor, c}, []uint64{b}
