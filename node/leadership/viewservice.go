@@ -62,7 +62,7 @@ func RunViewService(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
 
 		// The service is still running, so the store is not a stale copy. Tell the waiting control connection before
 		// any disk write starts, because the write may occupy the only CPU.
-		if checked != nil && !service.Over {
+		if checked != nil && !service.Stopped {
 			close(checked)
 		}
 

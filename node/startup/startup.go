@@ -192,7 +192,7 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	}
 
 	service.Zone = wiring.Config.Zone
-	service.Over = wiring.Handshake.LeftOut // it may be the only voter of an earlier recovery
+	service.Stopped = wiring.Handshake.LeftOut // it may be the only voter of an earlier recovery
 	if err = resumeFounding(&wiring, &service); err != nil {
 		return Loaded{}, err
 	}

@@ -13,8 +13,6 @@ const (
 	createAction = iota + 1
 	dropAction
 	confirmAction
-
-	constraintHeader = 3
 )
 
 // CreateEntry returns the Raft log entry that creates the constraint on a field, or checks it again if it is not
@@ -38,69 +36,119 @@ func ConfirmEntry(c *shard.Constraint, s int) []byte {
 // applyConstraint applies a CreateEntry, a DropEntry or a ConfirmEntry. The first two raise the revision even if they
 // change nothing else, so that a delayed entry with the opposite request has no effect.
 func applyConstraint(state State, numbers []uint64) (State, error) {
-	if len(numbers) <= constraintHeader || numbers[0] < createAction || numbers[0] > confirmAction {
+	r := &reader{rest: numbers}
+	action, revision := next(r), next(r)
+	s := int(next(r))
+	name := textOf(r.rest)
+	if name == "" || action < createAction || action > confirmAction {
 		return state, fmt.Errorf("%w: the Raft entry that changes a constraint is %v, expected an action, a revision, "+
 			"a shard and a field", ErrState, numbers)
 	}
 
-	action, revision := numbers[0], numbers[1]
-	field := textOf(numbers[constraintHeader:])
-	all := &state.Constraints
-	c := shard.ConstraintOn(all, field)
-	next := all.Revision + 1
-	needs, fits := shard.VersionToAdd(all, field)
-	allowed := fits && needs <= max(state.Version, shard.UniqueSince)
-	isNamed := func(other shard.Constraint) bool { return other.Field == field }
-	list := slices.Clone(all.List)
-
+	state.Constraints.List = slices.Clone(state.Constraints.List) // the actions change it in place
 	switch {
-	case action == confirmAction && (c.Since != revision || !slices.Contains(c.Waiting, int(numbers[2]))):
-		return state, nil
 	case action == confirmAction:
-		c.Waiting = slices.DeleteFunc(slices.Clone(c.Waiting), func(s int) bool { return s == int(numbers[2]) })
-		switch {
-		case len(c.Waiting) > 0:
-			next = all.Revision
-		case c.State == shard.Checking:
-			c = shard.Constraint{Field: field, State: shard.Verified, Since: c.Since}
-		default:
-			c.State = 0
-		}
-	case revision != all.Revision, action == createAction && !allowed:
-		return state, nil
-	case action == createAction && c.State == shard.Checking: // the shards that have confirmed cannot gain a duplicate
-		c.Since = next
-	case action == createAction && c.State != shard.Verified:
-		c = shard.Constraint{Field: field, State: shard.Checking, Since: next, Waiting: allShards(&state)}
-		list = append(slices.DeleteFunc(list, isNamed), c)
+		confirmConstraint(&state, name, revision, s)
+	case revision != state.Constraints.Revision: // the entry is late
+	case action == createAction:
+		createConstraint(&state, name)
+	case action == dropAction:
+		dropConstraint(&state, name)
 	}
-
-	// Rule R89: a constraint replaces the earlier ones on its field only once it is verified. Asking for an earlier one
-	// again abandons the change. But one that has failed on arrays must give way to shard.Each at once, or nobody could
-	// change the arrays that conflict.
-	at := slices.IndexFunc(list, isNamed)
-	if at >= 0 {
-		list[at] = c
-	}
-	for i, other := range list {
-		replaced := i < at && c.State == shard.Verified
-		blocksArrays := shard.HasOption(field, shard.Each) && !shard.HasOption(other.Field, shard.Each) &&
-			other.State == shard.Checking
-		abandoned := (i > at || blocksArrays) && action == createAction
-		dropped := action == dropAction && (i == at || field == shard.FieldOf(field))
-		isSibling := shard.FieldOf(other.Field) == shard.FieldOf(field)
-		if isSibling && other.State != shard.Dropping && (replaced || abandoned || dropped) {
-			list[i] = shard.Constraint{Field: other.Field, State: shard.Dropping, Since: next, Waiting: allShards(&state)}
-		}
-	}
-
-	list = slices.DeleteFunc(list, func(other shard.Constraint) bool { return other.State == 0 })
-	slices.SortStableFunc(list, func(a, b shard.Constraint) int {
-		return strings.Compare(shard.FieldOf(a.Field), shard.FieldOf(b.Field))
-	})
-	state.Constraints = shard.Constraints{Revision: next, List: append([]shard.Constraint(nil), list...)}
 
 	return state, nil
+}
+
+// createConstraint begins or repeats the check of a constraint, if the cluster can have it.
+//
+// The field's earlier constraints stay until this one is verified (rule R89). Asking for an earlier one again thus
+// abandons a change of options, and drops the later ones.
+func createConstraint(state *State, name string) {
+	all := &state.Constraints
+	needed, fits := shard.VersionToAdd(all, name)
+	if !fits || needed > max(state.Version, shard.UniqueSince) {
+		return
+	}
+	all.Revision++
+
+	switch shard.ConstraintOn(all, name).State {
+	case shard.Verified:
+	case shard.Checking: // the shards that have confirmed cannot gain a duplicate, so they are not asked again
+		all.List[indexOf(all, name)].Since = all.Revision
+	default:
+		all.List = slices.DeleteFunc(all.List, func(c shard.Constraint) bool { return c.Field == name })
+		created := shard.Constraint{Field: name, State: shard.Checking, Since: all.Revision, Waiting: allShards(state)}
+		all.List = append(all.List, created)
+		slices.SortStableFunc(all.List, byField)
+	}
+
+	at := indexOf(all, name)
+	for i, other := range all.List {
+		// One that has failed on arrays must give way to shard.Each at once, or nobody could change those arrays.
+		gainsEach := shard.HasOption(name, shard.Each) && !shard.HasOption(other.Field, shard.Each)
+		blocksArrays := gainsEach && other.State == shard.Checking
+		if sameField(other.Field, name) && (i > at || blocksArrays) {
+			beginDrop(state, i)
+		}
+	}
+}
+
+// dropConstraint begins to drop a constraint. A name without options stands for all constraints on its field.
+func dropConstraint(state *State, name string) {
+	state.Constraints.Revision++
+	for i, c := range state.Constraints.List {
+		if c.Field == name || shard.FieldOf(c.Field) == name {
+			beginDrop(state, i)
+		}
+	}
+}
+
+// confirmConstraint records that shard s has done its part in the check or drop that began in the revision since. The
+// last shard completes it.
+func confirmConstraint(state *State, name string, since uint64, s int) {
+	all := &state.Constraints
+	c := shard.ConstraintOn(all, name)
+	if c.Since != since || !slices.Contains(c.Waiting, s) {
+		return
+	}
+
+	at := indexOf(all, name)
+	if len(c.Waiting) > 1 {
+		all.List[at].Waiting = slices.DeleteFunc(slices.Clone(c.Waiting), func(other int) bool { return other == s })
+		return
+	}
+
+	all.Revision++
+	if c.State == shard.Dropping {
+		all.List = append([]shard.Constraint(nil), slices.Delete(all.List, at, at+1)...) // nil if empty, as when decoded
+		return
+	}
+
+	// Now that it is verified, it replaces the earlier ones on its field (rule R89).
+	all.List[at] = shard.Constraint{Field: name, State: shard.Verified, Since: since}
+	for i, earlier := range all.List[:at] {
+		if sameField(earlier.Field, name) {
+			beginDrop(state, i)
+		}
+	}
+}
+
+// beginDrop makes the constraint at index i wait for all shards to stop using it (rule R72), unless it already does.
+func beginDrop(state *State, i int) {
+	all := &state.Constraints
+	if c := &all.List[i]; c.State != shard.Dropping {
+		*c = shard.Constraint{Field: c.Field, State: shard.Dropping, Since: all.Revision, Waiting: allShards(state)}
+	}
+}
+
+func indexOf(all *shard.Constraints, name string) int {
+	return slices.IndexFunc(all.List, func(c shard.Constraint) bool { return c.Field == name })
+}
+
+func sameField(a, b string) bool { return shard.FieldOf(a) == shard.FieldOf(b) }
+
+func byField(a, b shard.Constraint) int {
+	return strings.Compare(shard.FieldOf(a.Field), shard.FieldOf(b.Field))
 }
 
 func allShards(state *State) []int {
@@ -119,92 +167,13 @@ func recheck(state *State, revision uint64) shard.Constraints {
 		return state.Constraints
 	}
 
-	next := shard.Constraints{Revision: revision + 1, List: slices.Clone(state.Constraints.List)}
-	for i, c := range next.List {
+	all := shard.Constraints{Revision: revision + 1, List: slices.Clone(state.Constraints.List)}
+	for i, c := range all.List {
 		if c.State != shard.Dropping {
-			next.List[i] = shard.Constraint{Field: c.Field, State: shard.Checking, Since: next.Revision, AfterLoss: true,
+			all.List[i] = shard.Constraint{Field: c.Field, State: shard.Checking, Since: all.Revision, AfterLoss: true,
 				Waiting: allShards(state)}
 		}
 	}
 
-	return next
-}
-
-// applySalvagedStart is like applyStart, for a store that has lost a part of some replica. A process serves only once
-// its start is applied, so the constraints are checked again before anyone can read that replica.
-func applySalvagedStart(state State, numbers []uint64) (State, error) {
-	next, err := applyStart(state, numbers)
-	if !slices.Equal(next.Starts, state.Starts) {
-		next.Constraints = recheck(&next, next.Constraints.Revision)
-		for s, v := range next.Views {
-			if v.Leader == shard.NodeOf(numbers[0]) && !v.InSync {
-				next.Tenures = withLoss(next.Tenures, s, v.Epoch+1)
-			}
-		}
-	}
-
-	return next, err
-}
-
-// appendText appends one number for each byte of a text.
-func appendText(numbers []uint64, text string) []uint64 {
-	for _, b := range []byte(text) {
-		numbers = append(numbers, uint64(b))
-	}
-
-	return numbers
-}
-
-// textOf is the inverse of appendText.
-func textOf(numbers []uint64) string {
-	text := make([]byte, len(numbers))
-	for i, n := range numbers {
-		text[i] = byte(n)
-	}
-
-	return string(text)
-}
-
-// constraintFields is how many numbers precede the field and the waiting shards of an encoded constraint.
-const constraintFields = 5
-
-// appendConstraints appends the revision, and then for each constraint: its state, Since, 1 for AfterLoss, the lengths
-// of Field and Waiting, and their elements.
-func appendConstraints(numbers []uint64, all *shard.Constraints) []uint64 {
-	numbers = append(numbers, all.Revision)
-	for _, c := range all.List {
-		numbers = append(numbers, uint64(c.State), c.Since, numberOf(c.AfterLoss))
-		numbers = append(numbers, uint64(len(c.Field)), uint64(len(c.Waiting)))
-		numbers = appendText(numbers, c.Field)
-		for _, s := range c.Waiting {
-			numbers = append(numbers, uint64(s))
-		}
-	}
-
-	return numbers
-}
-
-// cutConstraints splits a state of constrainedFormat into its constraints and the numbers of the earlier format.
-func cutConstraints(numbers []uint64) (all shard.Constraints, rest []uint64, err error) {
-	malformed := fmt.Errorf("%w: the encoded constraints are malformed", ErrState)
-	if len(numbers) < 3 || numbers[1] == 0 || numbers[1] > uint64(len(numbers)-2) {
-		return all, nil, malformed
-	}
-
-	n, rest := numbers[2:2+numbers[1]], numbers[2+numbers[1]:]
-	for all.Revision, n = n[0], n[1:]; len(n) > 0; {
-		if len(n) < constraintFields || n[0] < uint64(shard.Checking) || n[0] > uint64(shard.Dropping) ||
-			max(n[3], n[4]) > uint64(len(n)) || constraintFields+n[3]+n[4] > uint64(len(n)) {
-			return all, nil, malformed
-		}
-
-		end := constraintFields + n[3]
-		c := shard.Constraint{Field: textOf(n[constraintFields:end]), State: uint8(n[0]), Since: n[1], AfterLoss: n[2] == 1}
-		for _, s := range n[end : end+n[4]] {
-			c.Waiting = append(c.Waiting, int(s))
-		}
-		all.List, n = append(all.List, c), n[end+n[4]:]
-	}
-
-	return all, rest, nil
+	return all
 }

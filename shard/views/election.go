@@ -13,12 +13,23 @@ import (
 // TickAfter returns how many ns after now the next Ticked event is due. Ticks are aligned with the heartbeat interval,
 // and come twice as often while there is no leader or a heartbeat is late.
 func TickAfter(c *Service, now int64) int64 {
-	interval := int64(heartbeatTicks * raftTick)
+	interval := heartbeatTicks * raftTick
 	if c.Lead == 0 || c.CatchingUp || c.Unhealthy || now-c.leaderHeardAt > interval+raftTick {
 		interval = raftTick
 	}
 
 	return interval - now%interval
+}
+
+// updateTimeouts recomputes what the rest of a step relies on: the election timeout, and whether this node is in contact.
+func updateTimeouts(c Service, e *Event) Service {
+	if e.Kind == Ticked {
+		c.patience = e.Patience
+	}
+	c.electionTimeout = electionTimeoutOf(c)
+	c.inContact = hasContact(c, e.Now)
+
+	return c
 }
 
 // tick advances the timers. Time during which this process was paused, or its disk was unhealthy, does not count as

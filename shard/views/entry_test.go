@@ -38,15 +38,15 @@ func TestGoldenBytes(t *testing.T) {
 	hard := &raftpb.HardState{Term: proto.Uint64(3)}
 	setCheckpoint(hard, 9)
 	files := map[string][]byte{
-		"entry-views": packNumbers(entryNumbers(EntryViews, proposalNumbers([]shard.Proposal{{Shard: 3, Epoch: 4,
+		"entry-views": packNumbers(proposalEntry([]shard.Proposal{{Shard: 3, Epoch: 4,
 			View: shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: true}},
-			{Shard: 0, Epoch: 1, View: shard.View{Epoch: 2, Leader: 0, Backup: 1, InSync: false}}})...)),
+			{Shard: 0, Epoch: 1, View: shard.View{Epoch: 2, Leader: 0, Backup: 1, InSync: false}}})),
 		"entry-start":           packNumbers(entryNumbers(EntryStart, members[1], 7, 1<<60, InitialVersion)),
 		"entry-version":         packNumbers(entryNumbers(EntryVersion, InitialVersion+1)),
 		"entry-topology":        TopologyEntry(&resized.Topology),
 		"entry-learner":         packNumbers(entryNumbers(EntryLearner, 2, 9, 3)),
 		"state-resized":         packNumbers(stateNumbers(resized)),
-		"entry-witness":         packNumbers(entryNumbers(EntryWitness, witnessNumbers(witnessProposals())...)),
+		"entry-witness":         packNumbers(proposalEntry(witnessProposals())),
 		"state-witness":         packNumbers(stateNumbers(withWitness(someState()))),
 		"state-witness-resized": packNumbers(stateNumbers(withWitness(resized))),
 		"entry-index":           IndexEntry(7, shard.GroupIndex, true),
@@ -103,8 +103,8 @@ func TestEntriesAreApplied(t *testing.T) {
 		numbers []uint64
 		want    func(*State)
 	}{
-		{"views", entryNumbers(EntryViews, proposalNumbers([]shard.Proposal{{Shard: 0, Epoch: 1, View: shard.View{Epoch: 2,
-			Leader: 0, Backup: 1, InSync: false}}})...),
+		{"views", proposalEntry([]shard.Proposal{{Shard: 0, Epoch: 1, View: shard.View{Epoch: 2,
+			Leader: 0, Backup: 1, InSync: false}}}),
 			func(b *State) { b.Views = []shard.View{{Epoch: 2, Leader: 0, Backup: 1, InSync: false}} }},
 		{"a later start", entryNumbers(EntryStart, 1, 6, 60, 3, 50), func(b *State) {
 			b.Starts,
@@ -178,11 +178,11 @@ func TestUnknownEntriesStopANode(t *testing.T) {
 		n.commit(data)
 		n.run(500*msec, nil)
 		at := n.nodes[0]
-		if !at.service.Over || at.service.State.Index > before || len(at.notes) == 0 ||
+		if !at.service.Stopped || at.service.State.Index > before || len(at.notes) == 0 ||
 			!strings.Contains(at.notes[len(at.notes)-1], "older than the cluster") {
-			t.Fatalf("%s: got stopped = %v, index %d (was %d), log %q; want the node stopped before the entry", name, at.service.Over, at.service.State.Index, before, at.notes)
+			t.Fatalf("%s: got stopped = %v, index %d (was %d), log %q; want the node stopped before the entry", name, at.service.Stopped, at.service.State.Index, before, at.notes)
 		}
-		if name == "kind" && n.nodes[1].service.Over {
+		if name == "kind" && n.nodes[1].service.Stopped {
 			t.Errorf("%s: a node that knows the entry kind stopped: %q", name, n.nodes[1].notes)
 		}
 		entries := []SavedEntry{}
@@ -262,7 +262,7 @@ func TestVersionsAreRaised(t *testing.T) {
 	n.kill(2)
 	n.most[2]--
 	n.start(2)
-	if !n.run(1000*msec, func() bool { return n.nodes[2].service.Over }) ||
+	if !n.run(1000*msec, func() bool { return n.nodes[2].service.Stopped }) ||
 		!strings.Contains(n.nodes[2].notes[0], "older than the cluster: the cluster runs version 4, the binary supports 3 to 3") {
 		t.Errorf("got log %q, want the node to stop because its binary is too old", n.nodes[2].notes)
 	}
@@ -498,7 +498,7 @@ func TestDecideWithWitnesses(t *testing.T) {
 
 func TestWitnessEntry(t *testing.T) {
 	proposals := witnessProposals()
-	numbers := witnessNumbers(proposals)
+	numbers := proposalEntry(proposals)[len(entryNumbers(EntryWitness)):]
 	state := State{Version: shard.WitnessesSince, Members: []uint64{1, 2, 3},
 		Views: []shard.View{{Epoch: 1, Leader: 0, Backup: 1}, {Epoch: 4, Leader: 1, Backup: 0, InSync: true}}}
 

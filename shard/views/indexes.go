@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/bits"
 	"slices"
-	"strings"
 
 	"tandem/shard"
 	"tandem/shard/index"
@@ -37,68 +36,51 @@ func FieldIndexEntry(revision uint64, name string, enable bool) []byte {
 	return packNumbers(appendText(numbers, name))
 }
 
-func numberOf(condition bool) uint64 {
-	if condition {
-		return 1
-	}
-
-	return 0
-}
-
 // applyIndex applies an IndexEntry. It raises the revision even if the index is already in the requested state, so that
 // a delayed entry with the opposite request has no effect.
 func applyIndex(state State, numbers []uint64) (State, error) {
-	if len(numbers) != 3 || numbers[1] >= uint64(shard.NumIndexes) || numbers[2] > 1 {
-		return state, fmt.Errorf("%w: the Raft entry that changes an index is %v, expected a revision, an index below %d, and 0 or 1",
-			ErrState, numbers, shard.NumIndexes)
+	r := &reader{rest: numbers}
+	revision, i := next(r), next(r)
+	enable := next(r)
+	if !isExact(r) || i >= uint64(shard.NumIndexes) || enable > 1 {
+		return state, fmt.Errorf("%w: the Raft entry that changes an index is %v, expected a revision, an index below %d, "+
+			"and 0 or 1", ErrState, numbers, shard.NumIndexes)
 	}
-	if numbers[0] != state.IndexRevision {
+	if revision != state.IndexRevision {
 		return state, nil
 	}
 
 	state.IndexRevision++
-	state.Indexes &^= 1 << numbers[1]
-	state.Indexes |= shard.IndexSet(numbers[2] << numbers[1])
+	if enable == 1 {
+		state.Indexes |= shard.IndexBit(shard.Index(i))
+	} else {
+		state.Indexes &^= shard.IndexBit(shard.Index(i))
+	}
 
 	return state, nil
 }
 
 // applyFieldIndex is like applyIndex. Without a free slot, it only raises the revision.
 func applyFieldIndex(state State, numbers []uint64) (State, error) {
-	if len(numbers) < 3 || numbers[1] > 1 {
+	r := &reader{rest: numbers}
+	revision, enable := next(r), next(r)
+	name := textOf(r.rest)
+	if name == "" || enable > 1 {
 		return state, fmt.Errorf("%w: the Raft entry that changes a field's index is %v, expected a revision, 0 or 1, "+
 			"and a name", ErrState, numbers)
 	}
-
-	revision, enable := numbers[0], numbers[1] == 1
-	name := textOf(numbers[2:])
 	if revision != state.IndexRevision {
 		return state, nil
 	}
 
 	state.IndexRevision++
-	if enable {
+	if enable == 1 {
 		state.IndexedFields, _ = index.WithField(state.IndexedFields, name)
 	} else if slot := slices.Index(state.IndexedFields[:], name); slot >= 0 {
 		state.IndexedFields[slot] = ""
 	}
 
 	return state, nil
-}
-
-// cutFields splits an encoded state into its field indexes, if it has any, and the numbers of an earlier format.
-func cutFields(numbers []uint64) (fields index.Fields, rest []uint64) {
-	names, rest := cutNames(numbers, fieldsFormat)
-	copy(fields[shard.NumIndexes:], names)
-
-	return fields, rest
-}
-
-// fieldNumbers returns what cutFields cuts off.
-func fieldNumbers(fields index.Fields) []uint64 {
-	names := strings.Join(fields[shard.NumIndexes:], ",")
-
-	return appendText([]uint64{fieldsFormat, uint64(len(names))}, names)
 }
 
 // PendingIndexes returns those of a new cluster's first indexes that have yet to be enabled.
@@ -135,8 +117,8 @@ func enableFirstIndexes(c Service, now int64) Service {
 
 	switch {
 	case missing != 0 && state.Version >= shard.IndexesSince:
-		next := shard.Index(bits.TrailingZeros8(uint8(missing)))
-		_ = c.Raft.Propose(IndexEntry(state.IndexRevision, next, true))
+		lowest := shard.Index(bits.TrailingZeros8(uint8(missing)))
+		_ = c.Raft.Propose(IndexEntry(state.IndexRevision, lowest, true))
 	case field >= 0 && state.Version >= shard.FieldIndexesSince:
 		_ = c.Raft.Propose(FieldIndexEntry(state.IndexRevision, c.FirstFields[field], true))
 	default:

@@ -22,7 +22,16 @@ func CheckStep(before, after *Service, accepted ...shard.Proposal) error {
 		return err
 	}
 
-	return cmp.Or(checkStateChange(&before.State, &after.State, accepted), checkService(before, after))
+	old, state := &before.State, &after.State
+	err := cmp.Or(checkViews(state, after.Layout), checkMembers(state))
+	if old.Index > 0 { // one step may apply many entries, or a snapshot
+		err = cmp.Or(err, checkStateChange(old, state))
+		if err == nil {
+			err = cmp.Or(checkMemberChanges(old, state), checkViewChanges(old, state, accepted))
+		}
+	}
+
+	return cmp.Or(err, checkService(before, after))
 }
 
 // checkShape checks that a cluster state fits the cluster's layout.
@@ -31,34 +40,47 @@ func checkShape(state *State, l shard.Layout) error {
 		return nil
 	}
 
-	t := &state.Topology
-	if t.Revision > 0 {
+	if t := &state.Topology; t.Revision > 0 {
 		l.Nodes = len(t.Slots)
 	}
 
-	if len(state.Views) != l.Shards || len(state.Members) != l.Nodes || len(state.Starts) != l.Nodes ||
-		len(state.Speaks) != l.Nodes {
+	nodesFit := len(state.Members) == l.Nodes && len(state.Starts) == l.Nodes && len(state.Speaks) == l.Nodes
+	if len(state.Views) != l.Shards || !nodesFit {
 		return fmt.Errorf("the cluster state has %d views, %d members, %d starts and %d versions, but needs a view for each of %d shards and the rest for each of %d nodes",
 			len(state.Views), len(state.Members), len(state.Starts), len(state.Speaks), l.Shards, l.Nodes)
 	}
 
+	return nil
+}
+
+// checkViews checks that each shard's roles are on distinct members.
+func checkViews(state *State, l shard.Layout) error {
+	t := &state.Topology
 	for s, v := range state.Views {
 		first, second := shard.Pair(l, s)
-		inPair := v.Leader == first && v.Backup == second || v.Leader == second && v.Backup == first
+		inPair := shard.HasRole(v, first) && shard.HasRole(v, second)
 		learner := shard.LearnerOf(t, s)
 		mayMove := v.InSync || (state.Version >= shard.RecoverySince && mayLearn(state, v, learner))
+		isThirdMember := func(node int) bool { return !shard.HasRole(v, node) && state.Members[node] != 0 }
+
 		switch {
 		case v.Leader == v.Backup || state.Members[v.Leader] == 0 || state.Members[v.Backup] == 0:
 			return fmt.Errorf("shard %d has view %+v, but needs two nodes that have members", s, v)
-		case learner != shard.NoNode && (!mayMove || shard.HasRole(v, learner) || state.Members[learner] == 0):
+		case learner != shard.NoNode && (!mayMove || !isThirdMember(learner)):
 			return fmt.Errorf("R39: shard %d has view %+v and learner %d, but a learner must be a third member, and the backup in sync", s, v, learner)
-		case shard.Witnessed(v) && (v.InSync || shard.HasRole(v, v.Witness.Node) || state.Members[v.Witness.Node] == 0):
+		case shard.Witnessed(v) && (v.InSync || !isThirdMember(v.Witness.Node)):
 			return fmt.Errorf("R42: shard %d has view %+v, but a witness must be a third member, and the backup out of sync", s, v)
 		case !inPair && t.Revision == 0:
 			return fmt.Errorf("shard %d has view %+v, but its leader and backup must be nodes %d and %d", s, v, first, second)
 		}
 	}
 
+	return nil
+}
+
+// checkMembers checks that each member fits its node.
+func checkMembers(state *State) error {
+	t := &state.Topology
 	for node, id := range state.Members {
 		if id != 0 && t.Revision > 0 && t.Slots[node].Status == shard.SlotEmpty {
 			return fmt.Errorf("node %d has member %x, but its slot is empty", node, id)
@@ -74,12 +96,8 @@ func checkShape(state *State, l shard.Layout) error {
 	return nil
 }
 
-// checkStateChange checks that a cluster state only moves forward. One step may apply many entries, or a snapshot.
-func checkStateChange(old, state *State, accepted []shard.Proposal) error {
-	if old.Index == 0 {
-		return nil
-	}
-
+// checkStateChange checks that the counters and lists of a cluster state only move forward.
+func checkStateChange(old, state *State) error {
 	switch {
 	case state.Index < old.Index:
 		return fmt.Errorf("the Raft index of the cluster state decreased from %d to %d", old.Index, state.Index)
@@ -100,6 +118,10 @@ func checkStateChange(old, state *State, accepted []shard.Proposal) error {
 		return fmt.Errorf("R13: the list of replaced stores changed from %x to %x, but may only be appended to", old.Replaced, state.Replaced)
 	}
 
+	return nil
+}
+
+func checkMemberChanges(old, state *State) error {
 	for node, id := range old.Members {
 		stays := state.Members[node] == id
 		if id != 0 && !stays && !slices.Contains(state.Replaced, id) {
@@ -111,6 +133,10 @@ func checkStateChange(old, state *State, accepted []shard.Proposal) error {
 		}
 	}
 
+	return nil
+}
+
+func checkViewChanges(old, state *State, accepted []shard.Proposal) error {
 	for s, was := range old.Views {
 		v := state.Views[s]
 		if v != was && v.Epoch <= was.Epoch {
@@ -124,8 +150,9 @@ func checkStateChange(old, state *State, accepted []shard.Proposal) error {
 
 		leaderReplaced := state.Members[was.Leader] != old.Members[was.Leader]
 		isLoss := slices.Contains(accepted, shard.Proposal{Shard: s, Epoch: was.Epoch})
-		if v.Epoch == was.Epoch+1 && v.Leader != was.Leader && !was.InSync && !leaderReplaced && !isLoss &&
-			(!shard.Witnessed(v) || v.Witness != was.Witness) {
+		keepsWitness := shard.Witnessed(v) && v.Witness == was.Witness
+		mayLead := was.InSync || keepsWitness || leaderReplaced || isLoss
+		if v.Epoch == was.Epoch+1 && v.Leader != was.Leader && !mayLead {
 			return fmt.Errorf("R6: shard %d: the out-of-sync backup became leader in epoch %d", s, v.Epoch)
 		}
 	}
@@ -151,7 +178,7 @@ func checkService(before, after *Service) error {
 	switch {
 	case after.Term < before.Term:
 		return fmt.Errorf("the Raft term decreased from %d to %d", before.Term, after.Term)
-	case before.Over && (!after.Over || state.Index != before.State.Index):
+	case before.Stopped && (!after.Stopped || state.Index != before.State.Index):
 		return errors.New("R22: the view service resumed or changed its state after it had stopped")
 	case after.CatchingUp && !before.CatchingUp:
 		return errors.New("R8: CatchingUp was set again after the view service had caught up")

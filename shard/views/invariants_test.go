@@ -67,11 +67,11 @@ func TestCheckStep(t *testing.T) {
 		{"term decreased", func(_, a *Service) { a.Term-- }},
 		{"after it had stopped", func(b, _ *Service) {
 			b.State.Index = 11
-			b.Over = true
+			b.Stopped = true
 		}},
 		{"after it had stopped", func(b, a *Service) {
-			b.Over = true
-			a.Over = true
+			b.Stopped = true
+			a.Stopped = true
 		}},
 		{"CatchingUp was set again", func(_, a *Service) { a.CatchingUp = true }},
 		{"start, number 3", func(_, a *Service) { a.Mine.Start.Number = 3 }},

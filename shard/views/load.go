@@ -34,7 +34,7 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 		Heard:         make([]Heard, shard.MaxNodes),
 		lastContact:   make([]int64, shard.MaxNodes),
 		peers:         slices.Repeat([]peer{{silentSince: now, askingSince: now}}, shard.MaxNodes),
-		lastLeader:    -1,
+		lastLeader:    shard.NoNode,
 		leaderHeardAt: now,
 		tickedAt:      now,
 		watchedAt:     now,
@@ -91,8 +91,8 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 			return c, err
 		}
 	}
-	if _, effects := checkIdentity(c, nil, nil); len(effects) > 0 && effects[0].Kind == Halt {
-		return c, fmt.Errorf("%w: %s", ErrVersion, effects[0].Text)
+	if reason := versionMismatch(c.State.Version, mine); reason != "" {
+		return c, fmt.Errorf("%w: %s", ErrVersion, reason)
 	}
 
 	_ = c.Log.Append(entries)
@@ -175,8 +175,7 @@ func LedAlone(saved []SavedEntry, l shard.Layout, node int, rules map[uint64]Ent
 			continue
 		}
 
-		c, _, err = applyEntry(c, entry, nil)
-		if err != nil {
+		if c, err = replayEntry(c, entry); err != nil {
 			return alone, err
 		}
 		if entry.GetIndex() <= hardState.GetCommit() {

@@ -14,23 +14,26 @@ func LossEntry(s int, epoch uint64, keep int) []byte {
 }
 
 func applyLoss(state State, numbers []uint64) (State, error) {
-	if len(numbers) != 3 || numbers[0] >= uint64(len(state.Views)) || numbers[2] >= shard.MaxNodes {
+	r := &reader{rest: numbers}
+	s, epoch := next(r), next(r)
+	node := next(r)
+	if !isExact(r) || s >= uint64(len(state.Views)) || node >= shard.MaxNodes {
 		return state, fmt.Errorf("%w: the Raft entry that accepts a loss is %v, expected a shard, an epoch and a node",
 			ErrState, numbers)
 	}
 
 	before := state.Views
-	v, keep := before[numbers[0]], int(numbers[2])
+	v, keep := before[s], int(node)
 	outside := !shard.HasRole(v, keep)
 	hasStore := keep < len(state.Members) && state.Members[keep] != 0
-	if v.Epoch != numbers[1] || !hasStore || (outside && state.Topology.Revision == 0) {
+	if v.Epoch != epoch || !hasStore || (outside && state.Topology.Revision == 0) {
 		return state, nil
 	}
 
 	pair := shard.RecoveredPair([2]int{v.Leader, v.Backup}, shard.Winner{Node: keep})
 	state.Views = slices.Clone(before)
-	state.Views[numbers[0]] = shard.View{Epoch: v.Epoch + 1, Leader: pair[0], Backup: pair[1]}
-	state.Tenures = withLoss(state.Tenures, int(numbers[0]), v.Epoch+1)
+	state.Views[s] = shard.View{Epoch: v.Epoch + 1, Leader: pair[0], Backup: pair[1]}
+	state.Tenures = withLoss(state.Tenures, int(s), v.Epoch+1)
 	state.Constraints = recheck(&state, state.Constraints.Revision)
 	state.Topology = clearLearners(state.Topology, before, state.Views)
 

@@ -96,10 +96,8 @@ func mayInherit(member, previous uint64) bool {
 	return shard.StoreOf(member) == shard.StoreOf(previous) || shard.GenerationOf(member) == shard.Displaces
 }
 
-// validConfChange returns the membership change in a committed entry, or nil if there is none or it does not apply to
-// the current state. Every node reaches the same verdict. Only the changes that onJoin, nextVoteChange, the planner and
-// Raft itself propose are valid.
-func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
+// confChangeOf returns the membership change in an entry, or nil if there is none.
+func confChangeOf(entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 	if entry.GetType() != raftpb.EntryConfChangeV2 {
 		return nil
 	}
@@ -109,66 +107,74 @@ func validConfChange(c Service, entry *raftpb.Entry) *raftpb.ConfChangeV2 {
 		return nil
 	}
 
-	// Raft ends a joint configuration by committing an empty change. While the configuration is joint, no other change
-	// is valid.
-	steps := change.GetChanges()
-	joint := len(c.Conf.VotersOutgoing) > 0
-	if joint && len(steps) == 0 {
-		return change
-	}
-	if joint || len(steps) == 0 {
-		return nil
+	return change
+}
+
+// isValidChange reports whether a committed membership change applies to the current state, which may have changed
+// since it was proposed. Every node reaches the same verdict. Only the changes that onJoin, nextVoteChange, the planner
+// and Raft itself propose are valid.
+func isValidChange(c *Service, steps []*raftpb.ConfChangeSingle) bool {
+	// Raft ends a joint configuration by committing an empty change. Until then, no other change is valid.
+	isJoint := len(c.Conf.VotersOutgoing) > 0
+	if isJoint || len(steps) == 0 {
+		return isJoint && len(steps) == 0
 	}
 
-	id := steps[0].GetNodeId()
+	id, kind := steps[0].GetNodeId(), steps[0].GetType()
 	node := shard.NodeOf(id)
 	if node < 0 || node >= len(c.State.Members) {
-		return nil
+		return false
 	}
 
 	member := c.State.Members[node]
-	last := steps[len(steps)-1].GetNodeId()
-	lastLeaves := slices.Contains(c.State.Members, last) &&
-		shard.SlotAt(c.State.Topology.Slots, shard.NodeOf(last)).Status == shard.SlotLeaving
-	mayLoseVote := lastLeaves && slices.Contains(c.Conf.Voters, last) && c.State.Version >= shard.SafeRepairSince
 	isLearner := slices.Contains(c.Conf.Learners, id)
-	joins := member == 0 && acceptsStore(&c.State, node)
-	mayVote := isLearner && (member == id || joins)
-	staysLearner := steps[0].GetType() == makeLearner && slices.Contains(c.Conf.Learners, member)
+	isFirstStore := member == 0 && acceptsStore(&c.State, node)
+	mayVote := isLearner && (member == id || isFirstStore)
 
-	valid := false
-	switch kind := steps[0].GetType(); {
-	case len(steps) == 1 && kind == makeLearner && member == id:
-		valid = mayLoseVote && len(c.Conf.Voters) > shard.MinNodes
-
-	case len(steps) == 1 && kind == makeLearner:
-		valid = !slices.Contains(c.Conf.Voters, id) && !slices.Contains(c.State.Replaced, id)
-
-	case len(steps) == 1 && kind == makeVoter:
-		valid = mayVote
-
-	case len(steps) == 2 && kind == makeVoter && steps[1].GetType() == makeLearner:
-		valid = mayVote && mayLoseVote
-
-	case len(steps) == 1 && kind == removeStore:
-		// The operation may have been cancelled since the removal of a drained node was proposed.
-		needsNode := func(v shard.View) bool { return shard.HasRole(v, node) || shard.IsWitness(v, node) }
-		inUse := slices.Contains(c.State.Topology.Learners, node) || slices.ContainsFunc(c.State.Views, needsNode)
-		drained := lastLeaves && !inUse
-		valid = drained || (isLearner && member != id)
-
-	case replacesStore(steps) && (kind == makeVoter || staysLearner):
-		// Check again, as nextVoteChange did with mayInherit, that the replacement is allowed. The views may have
-		// changed since it was proposed.
-		inherits := shard.StoreOf(id) == shard.StoreOf(member) || shard.GenerationOf(id) == shard.Displaces
-		succeeds := isLearner && member != 0 && member != id && member == last
-		valid = succeeds && (inherits || lastLedAlone(c.State.Views, node) < 0)
-	}
-	if !valid {
-		return nil
+	if len(steps) == 1 {
+		switch {
+		case kind == makeVoter:
+			return mayVote
+		case kind == makeLearner && member == id:
+			return mayLoseVote(c, id) && len(c.Conf.Voters) > shard.MinNodes
+		case kind == makeLearner:
+			return !slices.Contains(c.Conf.Voters, id) && !slices.Contains(c.State.Replaced, id)
+		}
+		return kind == removeStore && (isDrained(&c.State, id) || (isLearner && member != id))
 	}
 
-	return change
+	other := steps[1].GetNodeId()
+	if !replacesStore(steps) {
+		swapsVotes := len(steps) == 2 && kind == makeVoter && steps[1].GetType() == makeLearner
+		return swapsVotes && mayVote && mayLoseVote(c, other)
+	}
+
+	// The new store votes, unless the one that it replaces had lost its vote.
+	hasFittingRole := kind == makeVoter || (kind == makeLearner && slices.Contains(c.Conf.Learners, member))
+	replacesMember := member != 0 && member != id && member == other
+	losesWrites := lastLedAlone(c.State.Views, node) >= 0 && !mayInherit(id, member)
+
+	return isLearner && hasFittingRole && replacesMember && !losesWrites
+}
+
+// mayLoseVote reports whether id is the voter of a leaving node (rules R63, R64).
+func mayLoseVote(c *Service, id uint64) bool {
+	leaves := slices.Contains(c.State.Members, id) &&
+		shard.SlotAt(c.State.Topology.Slots, shard.NodeOf(id)).Status == shard.SlotLeaving
+
+	return leaves && slices.Contains(c.Conf.Voters, id) && c.State.Version >= shard.SafeRepairSince
+}
+
+// isDrained reports whether id is the member of a leaving node that no shard needs any more.
+func isDrained(state *State, id uint64) bool {
+	node := shard.NodeOf(id)
+	inUse := slices.Contains(state.Topology.Learners, node)
+	for _, v := range state.Views {
+		inUse = inUse || shard.HasRole(v, node) || shard.IsWitness(v, node)
+	}
+	leaves := state.Members[node] == id && shard.SlotAt(state.Topology.Slots, node).Status == shard.SlotLeaving
+
+	return leaves && !inUse
 }
 
 // changeMember applies one step of a valid membership change that replaces no store, and returns a log message. The
@@ -228,8 +234,9 @@ func replaceMember(state State, member uint64) (State, string) {
 		state.Constraints = recheck(&state, state.Constraints.Revision)
 	}
 
-	state.Views = slices.Clone(state.Views)
-	for s, v := range state.Views {
+	before := state.Views
+	state.Views = slices.Clone(before)
+	for s, v := range before {
 		if v.Leader == node && (v.InSync || !sameStore) {
 			v.Leader, v.Backup = v.Backup, v.Leader
 		}
@@ -246,6 +253,8 @@ func replaceMember(state State, member uint64) (State, string) {
 			state.Views[s].Epoch++
 		}
 	}
+	state.Topology = clearLearners(state.Topology, before, state.Views)
+	state.Tenures = nextTenures(&state, before)
 
 	if sameStore {
 		return state, fmt.Sprintf("store %x of node %d has rejoined with its data", shard.StoreOf(member), node)

@@ -260,7 +260,7 @@ func TestServiceSurvivesMalformedMessages(t *testing.T) {
 	}
 	n.run(1000*msec, nil)
 	for i, at := range n.nodes {
-		if at.service.Over {
+		if at.service.Stopped {
 			t.Errorf("node %d stopped: %q", i, at.notes)
 		}
 	}

@@ -1,6 +1,7 @@
 package views
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -25,6 +26,50 @@ const (
 	// campaignTransfer makes Raft consider a vote request even though it has recently heard from its leader.
 	campaignTransfer = "CampaignTransfer"
 )
+
+// onMessage passes a message from another view service to Raft, unless it must be dropped.
+func onMessage(c Service, e *Event, out []Effect) (Service, []Effect) {
+	m, drop := decodeMessage(c, e.Data)
+	if drop != notDropped {
+		c.Dropped[drop]++
+		return c, out
+	}
+
+	// Once Raft has accepted a snapshot, it is too late to refuse it.
+	var err error
+	if m.GetType() == raftpb.MsgSnap {
+		_, err = readState(m.GetSnapshot().GetData(), c.Layout)
+	}
+
+	switch {
+	case err != nil:
+		c.Dropped[DropMalformed]++
+	case !allowsMessage(c, m):
+		c.Dropped[DropVersion]++
+	default:
+		c = stepRaft(c, m, e.Now)
+	}
+	if errors.Is(err, ErrVersion) { // rule R22
+		return stop(c, halt(err), out)
+	}
+
+	return c, out
+}
+
+// onProposal passes this node's own proposal to Raft, if it is allowed now.
+func onProposal(c Service, e *Event) Service {
+	entry := e.Entry
+	if len(entry) == 0 {
+		entry = packNumbers(proposalEntry(e.Proposals))
+	}
+
+	m := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: proto.Uint64(c.Self), Entries: []*raftpb.Entry{{Data: entry}}}
+	if !allowsMessage(c, m) {
+		return c
+	}
+
+	return stepRaft(c, m, e.Now)
+}
 
 // decodeMessage decodes and validates a message from another view service. It returns nil and the reason if the message
 // must be dropped. The checks are needed because Raft trusts its input, and panics on a message that no correct peer
@@ -138,22 +183,6 @@ func validEntries(m *raftpb.Message) bool {
 	return true
 }
 
-// proposalMessage returns the Raft message for a ProposalAsked event.
-func proposalMessage(self uint64, e *Event) *raftpb.Message {
-	data := e.Entry
-	switch {
-	case len(data) > 0:
-	case slices.ContainsFunc(e.Proposals, func(p shard.Proposal) bool { return shard.Witnessed(p.View) }):
-		numbers := witnessNumbers(e.Proposals)
-		data = packNumbers(entryNumbers(EntryWitness, numbers...))
-	default:
-		numbers := proposalNumbers(e.Proposals)
-		data = packNumbers(entryNumbers(EntryViews, numbers...))
-	}
-
-	return &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: proto.Uint64(self), Entries: []*raftpb.Entry{{Data: data}}}
-}
-
 // allowsMessage reports whether a message may be passed to Raft. It rejects this node's own proposals while the node is
 // out of contact with the cluster (rule R6). It also rejects any proposal with an entry that the cluster's protocol
 // version does not allow. Such an entry would stop every member that cannot read it (rule R22).
@@ -170,13 +199,14 @@ func allowsMessage(c Service, m *raftpb.Message) bool {
 			continue
 		}
 
-		var numbers []uint64
-		rest, err := unpack.First(entry.GetData(), &numbers)
-		if err != nil || len(rest) > 0 || len(numbers) < 2 || numbers[0] != entryFormat {
+		r := &reader{}
+		trailing, err := unpack.First(entry.GetData(), &r.rest)
+		format, kind := next(r), next(r)
+		if err != nil || len(trailing) > 0 || format != entryFormat {
 			return false
 		}
 
-		if rule, ok := c.Mine.Rules[numbers[1]]; !ok || rule.Since > c.State.Version {
+		if rule, ok := c.Mine.Rules[kind]; !ok || rule.Since > c.State.Version {
 			return false
 		}
 	}
@@ -252,12 +282,19 @@ func stepRaft(c Service, m *raftpb.Message, now int64) Service {
 		if status.Lead == m.GetFrom() && usable {
 			c.leaderHeardAt = now
 		}
-
 	case raftpb.MsgPreVote:
 		if member {
 			c.peers[node].askedAt = now
 		}
+	}
 
+	return scheduleCampaign(c, m, before, status, now)
+}
+
+// scheduleCampaign moves this node's next campaign after a message that belongs to an election. before and status are
+// Raft's status before and after the message.
+func scheduleCampaign(c Service, m *raftpb.Message, before, status raft.BasicStatus, now int64) Service {
+	switch m.GetType() {
 	case raftpb.MsgPreVoteResp:
 		// After winning the pre-vote, allow time for the real votes.
 		if before.RaftState != raft.StateCandidate && status.RaftState == raft.StateCandidate {

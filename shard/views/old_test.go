@@ -36,9 +36,9 @@ func TestStaleCopyIsDetected(t *testing.T) {
 				}
 			}
 		}
-		n.run(1000*msec, func() bool { return n.nodes[i].service.Over })
+		n.run(1000*msec, func() bool { return n.nodes[i].service.Stopped })
 		at := n.nodes[i]
-		if at.state.Index > 0 || !at.service.Over || !strings.Contains(strings.Join(at.notes, " "), "and this is start") {
+		if at.state.Index > 0 || !at.service.Stopped || !strings.Contains(strings.Join(at.notes, " "), "and this is start") {
 			t.Errorf("told by a peer: %v; got log %q and state index %d, want the node stopped without a state", told, at.notes, at.state.Index)
 		}
 		if told && !strings.Contains(at.notes[0], fmt.Sprintf("node %d knows start", (i+1)%3)) &&
@@ -149,7 +149,7 @@ func TestServiceLostItsLog(t *testing.T) {
 	n.kill(i)
 	n.nodes[i].disk = copied
 	n.start(i)
-	if !n.run(1000*msec, func() bool { return n.nodes[i].service.Over }) ||
+	if !n.run(1000*msec, func() bool { return n.nodes[i].service.Stopped }) ||
 		!strings.Contains(n.nodes[i].notes[0], "this store had the Raft log up to") {
 		t.Errorf("got log %q, want the node to stop because its Raft log is too short", n.nodes[i].notes)
 	}
@@ -182,7 +182,7 @@ func TestServiceLostItsLogBeforeTheLeaderJoined(t *testing.T) {
 	n.kill(i)
 	n.nodes[i].disk = copied
 	n.start(i)
-	if !n.run(1000*msec, func() bool { return n.nodes[i].service.Over }) ||
+	if !n.run(1000*msec, func() bool { return n.nodes[i].service.Stopped }) ||
 		!strings.Contains(n.nodes[i].notes[len(n.nodes[i].notes)-1], "this store had the Raft log up to") {
 		t.Errorf("got log %q, want the node to stop because its Raft log is too short", n.nodes[i].notes)
 	}
@@ -200,8 +200,8 @@ func TestServiceLostAllOfItsState(t *testing.T) {
 	n.nodes[i].disk = map[string][]byte{}
 	n.start(i)
 	n.hello(i)
-	if !n.run(2000*msec, func() bool { return n.nodes[i].service.Over }) || len(n.nodes[i].notes) == 0 ||
+	if !n.run(2000*msec, func() bool { return n.nodes[i].service.Stopped }) || len(n.nodes[i].notes) == 0 ||
 		!strings.Contains(n.nodes[i].notes[len(n.nodes[i].notes)-1], "this store had the Raft log up to") {
-		t.Errorf("got stopped = %v and log %q, want the node to stop because its Raft log is too short", n.nodes[i].service.Over, n.nodes[i].notes)
+		t.Errorf("got stopped = %v and log %q, want the node to stop because its Raft log is too short", n.nodes[i].service.Stopped, n.nodes[i].notes)
 	}
 }

@@ -115,6 +115,10 @@ func isGone(c *Service, node int, now int64) bool {
 // (rule R62). A learner cannot campaign, and a voter that has missed a change of the nodes may ask only former voters.
 // The leader does so only once for a store, whose disk may be the cause.
 func yieldToStalled(c Service, now int64) Service {
+	if !mayChangeConf(&c, now) {
+		return c
+	}
+
 	for _, id := range c.Conf.Voters {
 		p := &c.peers[shard.NodeOf(id)]
 		stalled := id != c.Self && p.voter.id == id && now-p.voter.at >= 3*c.Timing.Stalled

@@ -127,7 +127,8 @@ func TestDropsAreCountedByReason(t *testing.T) {
 	response := func(from, to uint64) []byte {
 		return marshal(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &from, To: &to, Term: &service.Term})
 	}
-	proposal := proposalMessage(other, &Event{Entry: EncodeEntry(EntryTopology)})
+	proposal := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(other),
+		Entries: []*raftpb.Entry{{Data: EncodeEntry(EntryTopology)}}}
 	proposal.To = proto.Uint64(service.Self)
 
 	for drop, data := range map[Drop][]byte{

@@ -46,93 +46,132 @@ func NextStep(state *State, moves []shard.Move, presence []Presence) PlannerStep
 		}
 	}
 
-	// If some shard has a learner, wait for its move to finish. If that move was cancelled, remove the learner by
-	// proposing a new epoch. Do so only while both replicas respond: the new epoch would invalidate a takeover in
-	// progress, and delay it by a grace period.
+	// There is one move at a time (rule R39).
 	for s, learner := range t.Learners {
-		v := state.Views[s]
 		switch {
 		case learner == shard.NoNode:
 			continue
 		case slices.Contains(t.Targets[s][:], learner) && presence[learner] == Gone:
-			return PlannerStep{Waiting: fmt.Sprintf("%s, which is receiving shard %d, does not respond", name(learner), s)}
-		case shard.Witnessed(v) && presence[v.Witness.Node] == Gone && presence[v.Leader] == Present:
-			// The leader cannot drain without its witness. Begin the move again, so that urgentEntry releases that.
-		case slices.Contains(t.Targets[s][:], learner) || presence[v.Leader] != Present:
-			return PlannerStep{}
-		case v.InSync && presence[v.Backup] != Present:
-			return PlannerStep{}
+			return waitFor("%s, which is receiving shard %d, does not respond", name(learner), s)
+		case mustRemoveLearner(state, s, presence):
+			return PlannerStep{Entry: renewalEntry(s, state.Views[s])}
 		}
-
-		return PlannerStep{Entry: renewalEntry(s, v)}
+		return PlannerStep{}
 	}
 
 	for node, slot := range t.Slots {
 		if slot.Status == shard.SlotJoining && state.Members[node] == 0 {
-			return PlannerStep{Waiting: fmt.Sprintf("%s has not joined yet; it must run at %s with --join and an empty "+
-				"data directory", slot.Name, slot.Address)}
+			return waitFor("%s has not joined yet; it must run at %s with --join and an empty data directory", slot.Name,
+				slot.Address)
 		}
-	}
-
-	if len(moves) == 0 && t.Operation.Healing && len(t.Ring) < len(t.Operation.FormerRing) {
-		return PlannerStep{} // the dead nodes stay members (rule R97)
 	}
 
 	// Finish even if some shard is out of sync, because its node may have died for good.
 	leaving := slices.IndexFunc(state.Members, func(id uint64) bool { return isLeaving(state, id) })
-	if len(moves) == 0 && leaving < 0 {
-		finished := shard.Finish(*t)
-		anyGone := slices.ContainsFunc(t.Ring, func(node int) bool { return presence[node] == Gone })
-		if !t.Operation.Cancelled && !t.Operation.Healing && !anyGone { // rule R91
-			finished, _ = shard.Reorder(finished)
+	if len(moves) == 0 {
+		switch {
+		case t.Operation.Healing && len(t.Ring) < len(t.Operation.FormerRing):
+			return PlannerStep{} // the dead nodes stay members (rule R97)
+		case leaving < 0:
+			finished := shard.Finish(*t)
+			if mayReorder(t, presence) {
+				finished, _ = shard.Reorder(finished)
+			}
+			return PlannerStep{Entry: appendTopology(entryNumbers(EntryTopology), &finished)}
+		case isDispensable(state, leaving, presence):
+			return PlannerStep{Remove: state.Members[leaving]}
 		}
-		return PlannerStep{Entry: appendTopology(entryNumbers(EntryTopology), &finished)}
-	}
-
-	if len(moves) == 0 && isDispensable(state, leaving, presence) {
-		return PlannerStep{Remove: state.Members[leaving]}
 	}
 
 	// Repairs come before moves (rule R39).
 	if s := slices.IndexFunc(state.Views, func(v shard.View) bool { return !v.InSync }); s >= 0 {
-		v := state.Views[s]
-		if presence[v.Leader] == Gone {
-			return PlannerStep{Waiting: fmt.Sprintf("%s does not respond, and has the only complete replica of shard %d",
-				name(v.Leader), s)}
-		}
-		if presence[v.Backup] == Gone {
-			return PlannerStep{Waiting: fmt.Sprintf("%s does not respond, so shard %d has only one replica in sync",
-				name(v.Backup), s)}
-		}
-		return PlannerStep{Waiting: fmt.Sprintf("shard %d is being repaired on %s", s, name(v.Backup))}
+		return awaitRepair(state, s, presence)
+	}
+	if len(moves) == 0 {
+		return PlannerStep{Remove: state.Members[leaving]}
 	}
 
-	if len(moves) > 0 {
-		m := moves[0]
-		v := state.Views[m.Shard]
-		switch {
-		case !receives(m.To):
-			return PlannerStep{Waiting: fmt.Sprintf("%s does not respond, or its disk is slow or full", name(m.To))}
-		case m.From == v.Leader:
-			return PlannerStep{Waiting: fmt.Sprintf("%s is handing shard %d over to %s", name(v.Leader), m.Shard,
-				name(v.Backup))}
-		}
-		return PlannerStep{Entry: entryNumbers(EntryLearner, uint64(m.Shard), v.Epoch, uint64(m.To))}
+	m := moves[0]
+	v := state.Views[m.Shard]
+	switch {
+	case !receives(m.To):
+		return waitFor("%s does not respond, or its disk is slow or full", name(m.To))
+	case m.From == v.Leader:
+		return waitFor("%s is handing shard %d over to %s", name(v.Leader), m.Shard, name(v.Backup))
 	}
 
-	return PlannerStep{Remove: state.Members[leaving]}
+	return PlannerStep{Entry: entryNumbers(EntryLearner, uint64(m.Shard), v.Epoch, uint64(m.To))}
 }
 
-// withoutBlocked returns the state as it would be if the blocked shards had reached their targets.
-func withoutBlocked(state State, blocked []int) State {
-	t := &state.Topology
-	state.Views, t.Learners = slices.Clone(state.Views), slices.Clone(t.Learners)
-	for _, s := range blocked {
-		state.Views[s] = shard.View{Leader: t.Targets[s][0], Backup: t.Targets[s][1], InSync: true}
-		t.Learners[s] = shard.NoNode
+func waitFor(format string, args ...any) PlannerStep {
+	return PlannerStep{Waiting: fmt.Sprintf(format, args...)}
+}
+
+// mustRemoveLearner reports whether the running move of shard s must be ended now, by a new epoch. That needs replicas
+// which respond: the new epoch would invalidate a takeover in progress, and delay it by a grace period.
+func mustRemoveLearner(state *State, s int, presence []Presence) bool {
+	t, v := &state.Topology, state.Views[s]
+	if presence[v.Leader] != Present {
+		return false
 	}
 
-	return state
+	// The leader cannot drain without its witness. Begin the move again, so that urgentEntry releases that.
+	if shard.Witnessed(v) && presence[v.Witness.Node] == Gone {
+		return true
+	}
+
+	isCancelled := !slices.Contains(t.Targets[s][:], t.Learners[s])
+
+	return isCancelled && (!v.InSync || presence[v.Backup] == Present)
+}
+
+// mayReorder reports whether the end of an operation may begin another one, which improves the zones (rule R91).
+func mayReorder(t *shard.Topology, presence []Presence) bool {
+	anyGone := slices.ContainsFunc(t.Ring, func(node int) bool { return presence[node] == Gone })
+
+	return !t.Operation.Cancelled && !t.Operation.Healing && !anyGone
+}
+
+// awaitRepair says why the backup of shard s is still out of sync.
+func awaitRepair(state *State, s int, presence []Presence) PlannerStep {
+	v := state.Views[s]
+	leader, backup := state.Topology.Slots[v.Leader].Name, state.Topology.Slots[v.Backup].Name
+
+	switch {
+	case presence[v.Leader] == Gone:
+		return waitFor("%s does not respond, and has the only complete replica of shard %d", leader, s)
+	case presence[v.Backup] == Gone:
+		return waitFor("%s does not respond, so shard %d has only one replica in sync", backup, s)
+	}
+
+	return waitFor("shard %d is being repaired on %s", s, backup)
+}
+
+// work is what remains of an operation.
+type work struct {
+	state   State // as it would be if the skipped shards had reached their targets
+	moves   []shard.Move
+	skipped []int
+}
+
+// remainingWork skips the shards that are blocked, as long as others have to move.
+func remainingWork(state State, blocked []int) work {
+	if len(blocked) > 0 {
+		rest := state
+		t := &rest.Topology
+		rest.Views = slices.Clone(rest.Views)
+		t.Learners = slices.Clone(t.Learners)
+		for _, s := range blocked {
+			rest.Views[s] = shard.View{Leader: t.Targets[s][0], Backup: t.Targets[s][1], InSync: true}
+			t.Learners[s] = shard.NoNode
+		}
+
+		if moves := shard.Moves(t, rest.Views); len(moves) > 0 {
+			return work{state: rest, moves: moves, skipped: blocked}
+		}
+	}
+
+	return work{state: state, moves: shard.Moves(&state.Topology, state.Views)}
 }
 
 // overtake returns the step to take, given the one that the shards which are not blocked could take. A blocked shard
@@ -227,8 +266,8 @@ func isDispensable(state *State, leaving int, presence []Presence) bool {
 	return state.Version >= shard.RecoverySince && !witnesses && !leaderless && 2*present > staying
 }
 
-// plans reports whether this node, as the Raft leader, must take the next step of an operation now.
-func plans(c *Service, now int64) bool {
+// isStepDue reports whether this node, as the Raft leader, must take the next step of an operation now.
+func isStepDue(c *Service, now int64) bool {
 	return c.State.Topology.Operation.Kind != shard.NoOperation && !c.Unhealthy && now >= c.nextPlannerStep &&
 		c.Raft.BasicStatus().RaftState == raft.StateLeader
 }

@@ -66,8 +66,7 @@ func hasForked(state *State, peer Tally) bool {
 func recordProgress(c Service, e *Event) Service {
 	p := &c.progress
 	p.wrote = p.wrote || e.Wrote
-	takesPart := !c.CatchingUp && !c.Unhealthy && isMember(c.State.Members, c.Node, c.Self)
-	if !takesPart || c.State.Version < shard.HealingSince {
+	if !takesPart(&c) || c.CatchingUp || c.State.Version < shard.HealingSince {
 		return c
 	}
 
@@ -88,16 +87,20 @@ func recordProgress(c Service, e *Event) Service {
 // applyCheckpoint ignores a late entry of an earlier process. Its successor may be serving by now, and declaring it
 // stale would lose its writes too.
 func applyCheckpoint(state State, numbers []uint64) (State, error) {
-	if len(numbers) != 3 {
+	r := &reader{rest: numbers}
+	member, nonce := next(r), next(r)
+	number := next(r)
+	if !isExact(r) {
 		return state, fmt.Errorf("%w: the Raft entry of a checkpoint is %v, expected a member id, a nonce and a number",
 			ErrState, numbers)
 	}
 
-	next, node := Checkpoint{Member: numbers[0], Number: numbers[2]}, shard.NodeOf(numbers[0])
-	current := isMember(state.Members, node, next.Member) && state.Starts[node].Nonce == numbers[1]
-	if current && next.Number > checkpointOf(&state, next.Member) {
+	node := shard.NodeOf(member)
+	isCurrent := isMember(state.Members, node, member) && state.Starts[node].Nonce == nonce
+	if isCurrent && number > checkpointOf(&state, member) {
 		sameNode := func(c Checkpoint) bool { return shard.NodeOf(c.Member) == node }
-		state.Checkpoints = append(slices.DeleteFunc(slices.Clone(state.Checkpoints), sameNode), next)
+		others := slices.DeleteFunc(slices.Clone(state.Checkpoints), sameNode)
+		state.Checkpoints = append(others, Checkpoint{Member: member, Number: number})
 	}
 
 	return state, nil
@@ -120,38 +123,4 @@ func savedCheckpoint(hard *raftpb.HardState) uint64 {
 	}
 
 	return binary.LittleEndian.Uint64(unknown[size:])
-}
-
-// progressNumbers returns the numbers with which progressFormat begins.
-func progressNumbers(state *State) []uint64 {
-	numbers := []uint64{progressFormat, uint64(len(state.Checkpoints)), uint64(len(state.Tenures))}
-	for _, c := range state.Checkpoints {
-		numbers = append(numbers, c.Member, c.Number)
-	}
-	for _, t := range state.Tenures {
-		numbers = append(numbers, t.Since, uint64(t.Former), t.FormerSince, t.Unbroken)
-	}
-
-	return numbers
-}
-
-// cutProgress is like cutPrivate, for progressFormat.
-func cutProgress(numbers []uint64, shards int) (checkpoints []Checkpoint, tenures []shard.Tenure, rest []uint64) {
-	if len(numbers) < 3 || numbers[0] != progressFormat || numbers[1] > shard.MaxNodes || numbers[2] != uint64(shards) {
-		return nil, nil, numbers
-	}
-	middle := 3 + 2*int(numbers[1])
-	end := middle + 4*shards
-	if end > len(numbers) {
-		return nil, nil, numbers
-	}
-
-	for n := range slices.Chunk(numbers[3:middle], 2) {
-		checkpoints = append(checkpoints, Checkpoint{Member: n[0], Number: n[1]})
-	}
-	for n := range slices.Chunk(numbers[middle:end], 4) {
-		tenures = append(tenures, shard.Tenure{Since: n[0], Former: int(n[1]), FormerSince: n[2], Unbroken: n[3]})
-	}
-
-	return checkpoints, tenures, numbers[end:]
 }

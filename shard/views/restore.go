@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"tandem/internal/unpack"
 	"tandem/shard"
 )
@@ -23,13 +25,24 @@ func LastState(c Service) (State, uint64, error) {
 	}
 
 	for _, entry := range entries {
-		c, _, err = applyEntry(c, entry, nil)
-		if err != nil {
+		if c, err = replayEntry(c, entry); err != nil {
 			return State{}, 0, err
 		}
 	}
 
 	return c.State, c.hardState.GetTerm(), nil
+}
+
+// replayEntry is applyEntry for a service that does not run. It returns ErrVersion if the entry cannot be read.
+func replayEntry(c Service, entry *raftpb.Entry) (Service, error) {
+	c, out := applyEntry(c, entry, nil)
+	for _, effect := range out {
+		if effect.Kind == Halt {
+			return c, effect.Err
+		}
+	}
+
+	return c, nil
 }
 
 // SavedLayout returns the layout with which to load the saved state of a stopped store. It reads the number of nodes
@@ -43,18 +56,17 @@ func SavedLayout(saved []SavedEntry, shards int) shard.Layout {
 		return l
 	}
 
-	const nodesField = 5 // see stateNumbers
-	var numbers []uint64
-	_, err = unpack.First(snapshot.GetData(), &numbers)
-	_, numbers = cutFields(numbers)
-	_, _, numbers = cutProgress(numbers, shards)
-	_, numbers = cutNames(numbers, zonedFormat)
-	_, numbers = cutPrivate(numbers)
-	if err == nil && len(numbers) > 0 && numbers[0] == constrainedFormat {
-		_, numbers, err = cutConstraints(numbers)
+	r := &reader{}
+	if _, err = unpack.First(snapshot.GetData(), &r.rest); err != nil {
+		return l
 	}
-	if err == nil && len(numbers) >= stateHeader && numbers[nodesField] <= shard.MaxNodes {
-		l.Nodes = int(numbers[nodesField])
+
+	state := readSections(r, shards)
+	if accept(r, constrainedFormat) {
+		take(r, next(r))
+	}
+	if h, _ := readHeader(r, &state, l); h.nodes <= shard.MaxNodes { // l lacks the nodes, so the header never fits it
+		l.Nodes = int(h.nodes)
 	}
 
 	return l

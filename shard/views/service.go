@@ -1,6 +1,8 @@
 package views
 
 import (
+	"time"
+
 	"tandem/shard"
 
 	"go.etcd.io/raft/v3"
@@ -38,18 +40,27 @@ type Timing struct {
 }
 
 // DefaultTiming suits a network with a latency of a few ms.
-var DefaultTiming = Timing{Forget: 50e6, Campaign: 60e6, Rank: 25e6, Absent: 500e6, Gap: 50e6, RaiseAfter: 600e9,
-	Gone: 2e9, Stalled: 2e9, CheckpointEvery: 4e9}
+var DefaultTiming = Timing{
+	Forget:          int64(50 * time.Millisecond),
+	Campaign:        int64(60 * time.Millisecond),
+	Rank:            int64(25 * time.Millisecond),
+	Absent:          int64(500 * time.Millisecond),
+	Gap:             int64(50 * time.Millisecond),
+	RaiseAfter:      int64(10 * time.Minute),
+	Gone:            int64(2 * time.Second),
+	Stalled:         int64(2 * time.Second),
+	CheckpointEvery: int64(4 * time.Second),
+}
 
 const (
-	raftTick       = 10e6 // ns per Raft tick
-	heartbeatTicks = 2    // ticks between two heartbeats
-	electionTicks  = 15   // ticks after which a leader checks its quorum, and steps down without one
+	raftTick       = int64(10 * time.Millisecond)
+	heartbeatTicks = 2  // ticks between two heartbeats
+	electionTicks  = 15 // ticks after which a leader checks its quorum, and steps down without one
 
-	confChangeEvery = 100e6 // min ns between two membership or version changes that one leader proposes
-	plannerEvery    = 40e6  // min ns between two steps of an operation
-	startEvery      = 30e6  // ns between two proposals of the entry that records this process's start
-	retrySnapshot   = 200e6 // ns after which a snapshot that was sent counts as lost
+	confChangeEvery = int64(100 * time.Millisecond) // min time between a leader's changes of the members or the version
+	plannerEvery    = int64(40 * time.Millisecond)  // min time between two steps of an operation
+	startEvery      = int64(30 * time.Millisecond)  // time between two proposals of this process's start
+	retrySnapshot   = int64(200 * time.Millisecond) // time after which a snapshot that was sent counts as lost
 
 	compactEvery = 512 // Raft log entries between two snapshots of the cluster state
 	keepEntries  = 64  // log entries that compaction keeps, so that a slightly lagging node needs no snapshot
@@ -91,11 +102,11 @@ type Service struct {
 	// Invariant: it is cleared only once State.Starts records this process, and is never set again.
 	CatchingUp bool
 
-	// Over means that the service has stopped for good, because this binary is incompatible with the cluster (rule R22)
+	// Stopped means that the service has stopped for good, because this binary is incompatible with the cluster (rule R22)
 	// or this store or a peer's is a stale copy (rules R23, R93).
 	//
 	// Invariant: once it is set, it stays set and State does not change.
-	Over bool
+	Stopped bool
 
 	// FirstIndexes are the indexes that a new cluster starts with. The node sets the field after Load, and only on a
 	// store that bootstrapped the cluster. If it is not empty, the protocol version that indexes need is activated
@@ -127,7 +138,7 @@ type Service struct {
 
 	// Elections.
 	lastContact     []int64 // by node: when its last message arrived, or when this node became leader if later
-	lastLeader      int     // node number of the latest known Raft leader; -1 until one is known
+	lastLeader      int     // node number of the latest known Raft leader; shard.NoNode until one is known
 	electedAt       int64   // when this node learned of that leader
 	leaderHeardAt   int64   // time of the last contact with the leader
 	tickedAt        int64   // time of the last tick
@@ -228,7 +239,7 @@ const (
 	Elected                            // Member is the new Raft leader: repeat open proposals immediately
 	Note                               // log Text
 
-	// Halt ends the process immediately, because this binary is incompatible with the cluster. Text says why.
+	// Halt ends the process immediately, because this binary is incompatible with the cluster. Err and Text say why.
 	Halt
 
 	// Outdated reports that this store is a stale copy of itself, with the evidence in Text. Nothing in the store may
@@ -251,4 +262,5 @@ type Effect struct {
 	State   State
 	Member  uint64
 	Text    string
+	Err     error
 }

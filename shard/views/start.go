@@ -36,6 +36,52 @@ func isStaleCopy(remembered []Start, known Start) bool {
 	return known.Number > 0 && !slices.Contains(remembered, known)
 }
 
+// applyStart records the start of a member's process, unless that process runs on a stale copy of the store.
+func applyStart(state State, numbers []uint64) (State, error) {
+	r := &reader{rest: numbers}
+	member := next(r)
+	start := Start{Number: next(r), Nonce: next(r)}
+	maxVersion := next(r)
+	formerNonces := r.rest
+	if r.short || len(formerNonces) > FormerStarts {
+		return state, fmt.Errorf("%w: the Raft entry for a process start has %d numbers, expected a member id, start "+
+			"number, nonce, version and up to %d earlier nonces", ErrState, len(numbers), FormerStarts)
+	}
+
+	node := shard.NodeOf(member)
+	remembered := rememberedStarts(start, formerNonces)
+	if !isMember(state.Members, node, member) || isStaleCopy(remembered, state.Starts[node]) {
+		return state, nil
+	}
+
+	state.Starts = slices.Clone(state.Starts)
+	state.Starts[node] = start
+	state.Speaks = slices.Clone(state.Speaks)
+	state.Speaks[node] = maxVersion
+
+	return state, nil
+}
+
+// applySalvagedStart is like applyStart, for a store that has lost a part of some replica. A process serves only once
+// its start is applied, so the constraints are checked again before anyone can read that replica.
+func applySalvagedStart(state State, numbers []uint64) (State, error) {
+	before := state.Starts
+	state, err := applyStart(state, numbers)
+	if slices.Equal(state.Starts, before) {
+		return state, err
+	}
+
+	member := next(&reader{rest: numbers})
+	state.Constraints = recheck(&state, state.Constraints.Revision)
+	for s, v := range state.Views {
+		if v.Leader == shard.NodeOf(member) && !v.InSync {
+			state.Tenures = withLoss(state.Tenures, s, v.Epoch+1)
+		}
+	}
+
+	return state, nil
+}
+
 // onStartHeard records the start of a member's process that takes part in the cluster. In contrast, the start in a
 // JoinAsked event is never recorded: that process may run on a stale copy, since it has not yet checked that its store
 // remembers the last start that this node knows of.
@@ -55,27 +101,30 @@ func onStartHeard(c Service, e *Event) Service {
 // onConnection handles a connection to another node that opens or breaks. On a new connection, the other node reports
 // the last start of this store that it knows of. Raft sends that node nothing until the report has arrived and names a
 // start that this store remembers (rule R23).
-func onConnection(c Service, e *Event) Service {
+func onConnection(c Service, e *Event, out []Effect) (Service, []Effect) {
+	if hasForked(&c.State, e.Tally) {
+		return stop(c, Effect{Kind: Forked, To: e.To}, out)
+	}
 	if e.To < 0 || e.To >= len(c.greeted) {
-		return c
+		return c, out
 	}
 
 	if e.Kind == PeerGreeted && isStaleCopy(c.starts, e.Start) {
 		c.staleReason = fmt.Sprintf("the data directory is an old copy: node %d knows start %d of this "+
 			"store (process nonce %x), which the store does not remember", e.To, e.Start.Number, e.Start.Nonce)
-		return c
+		return c, out
 	}
 
 	// The Raft log would reveal this too, but only after this store has voted (rule R93).
 	if c.CatchingUp && e.Tally.Reached > c.progress.saved {
 		c.staleReason = fmt.Sprintf("the data directory is an old copy: node %d knows checkpoint %d of this store, "+
 			"which has only reached %d", e.To, e.Tally.Reached, c.progress.saved)
-		return c
+		return c, out
 	}
 
 	c.greeted[e.To] = e.Kind == PeerGreeted
 
-	return c
+	return c, out
 }
 
 // KnownStart returns the latest known process start on a member's store. The start comes from the cluster state or from

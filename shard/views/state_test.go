@@ -80,10 +80,10 @@ func TestServiceRecordsRoundTrip(t *testing.T) {
 	if _, err := readState(packNumbers(later), l); !errors.Is(err, ErrVersion) {
 		t.Errorf("state of a later format: got %v, want ErrVersion", err)
 	}
-	proposals := []shard.Proposal{{Shard: 3, Epoch: 4, View: shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: true}},
-		{Shard: 0, Epoch: 1, View: shard.View{Epoch: 2, Leader: 0, Backup: 1, InSync: false}}}
-	if got, err := proposalsOf(proposalNumbers(proposals)); err != nil || !slices.Equal(got, proposals) {
-		t.Errorf("proposals round trip: got %v, %v", got, err)
+	proposal := shard.Proposal{Shard: 3, Epoch: 4, View: shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: true}}
+	content := proposalEntry([]shard.Proposal{proposal})[len(entryNumbers(EntryViews)):]
+	if got := readProposal(&reader{rest: content}); got != proposal {
+		t.Errorf("proposal round trip: got %+v, want %+v", got, proposal)
 	}
 	chance := rand.New(rand.NewPCG(1, 1))
 	for range 20000 { // corrupt bytes may decode or fail, but must never panic

@@ -46,9 +46,21 @@ type queuedWrite struct {
 	then  []*raftpb.Message
 }
 
-// drainReady takes Raft's pending output. It queues what must be stored, and sends or holds back the messages. It
-// returns a message with the committed entries to apply, or nil.
+// hasRaftWork reports whether Raft has output, or something can be saved now.
+func hasRaftWork(c *Service) bool {
+	return !c.Unhealthy && !c.Stopped && (c.Raft.HasReady() || maySave(c))
+}
+
+// maySave reports whether writes are queued, and the disk has finished the last batch.
+func maySave(c *Service) bool { return len(c.queue) > 0 && c.saving == 0 }
+
+// drainReady takes Raft's pending output. It queues what must be stored, and returns a message with the committed
+// entries to apply, or nil. Votes, vote requests and acks are held back until the data that they depend on is stored.
 func drainReady(c Service, out []Effect) (Service, *raftpb.Message, []Effect) {
+	if !c.Raft.HasReady() {
+		return c, nil, out
+	}
+
 	var committed *raftpb.Message
 	var held []*raftpb.Message
 
@@ -102,6 +114,33 @@ func drainReady(c Service, out []Effect) (Service, *raftpb.Message, []Effect) {
 
 func isGreeted(greeted []bool, node int) bool {
 	return node >= 0 && node < len(greeted) && greeted[node]
+}
+
+// advance tells Raft that the committed entries are applied. Once Raft has no more output, it saves the queue.
+func advance(c Service, committed *raftpb.Message, out []Effect) (Service, []Effect) {
+	for _, m := range committed.GetResponses() {
+		_ = c.Raft.Step(m)
+	}
+
+	mayGrow := c.Raft.HasReady() && !c.Stopped
+	if mayGrow || !maySave(&c) {
+		return c, out
+	}
+
+	var state []uint64
+	if c.State.Index >= c.snapshotIndex+compactEvery {
+		state = stateNumbers(c.State)
+	}
+
+	c, batch := buildBatch(c, state)
+	if len(batch) > 0 {
+		return c, append(out, Effect{Kind: Save, Entries: batch})
+	}
+
+	// Nothing needs the disk, so the queued messages can be sent now.
+	c, _, out = releaseSaved(c, out)
+
+	return c, out
 }
 
 // buildBatch turns the whole queue into one batch of changes to the saved state, and compacts the log if state, the
@@ -173,8 +212,8 @@ func buildBatch(c Service, state []uint64) (Service, []SavedEntry) {
 	}
 
 	if !installed && state != nil {
-		// CreateSnapshot fails if the last entry was a membership change. That is harmless: Step has then already
-		// created the snapshot.
+		// CreateSnapshot fails if the last entry was a membership change. That is harmless: snapshotMembership has
+		// then already created the snapshot.
 		_, _ = c.Log.CreateSnapshot(c.State.Index, c.Conf, packNumbers(state))
 		snapshot, _ := c.Log.Snapshot()
 		batch = append(batch, SavedEntry{Key: keySnapshot, Value: marshal(snapshot)})
@@ -191,9 +230,19 @@ func buildBatch(c Service, state []uint64) (Service, []SavedEntry) {
 	return c, append(batch, SavedEntry{Key: keyHard, Value: marshal(c.hardState)})
 }
 
-// onSaved tells Raft that the batch in flight is stored, and sends the messages that waited for it. If the batch
-// installed a snapshot, onSaved returns that snapshot.
-func onSaved(c Service, out []Effect) (Service, *raftpb.Snapshot, []Effect) {
+// onSaved handles a stored batch. If that has a snapshot from the leader, it replaces the cluster state.
+func onSaved(c Service, out []Effect) (Service, []Effect) {
+	c, installed, out := releaseSaved(c, out)
+	if installed != nil {
+		c.State, _ = readState(installed.GetData(), c.Layout) // cannot fail: the snapshot was validated on arrival
+	}
+
+	return c, out
+}
+
+// releaseSaved tells Raft that the batch in flight is stored, and sends the messages that waited for it. If the batch
+// installed a snapshot, it returns that snapshot.
+func releaseSaved(c Service, out []Effect) (Service, *raftpb.Snapshot, []Effect) {
 	var installed *raftpb.Snapshot
 
 	for _, w := range c.queue[:c.saving] {

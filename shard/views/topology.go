@@ -45,16 +45,19 @@ func applyTopology(state State, numbers []uint64) (State, error) {
 // shard's learner. Before shard.RecoverySince, it instead replaces a backup that is out of sync and leaving at once,
 // and is then repaired like any backup (rule R37).
 func applyLearner(state State, numbers []uint64) (State, error) {
-	if len(numbers) != 3 || numbers[0] >= uint64(len(state.Views)) {
+	r := &reader{rest: numbers}
+	s, epoch := int(next(r)), next(r)
+	learner := next(r)
+	if !isExact(r) || s < 0 || s >= len(state.Views) {
 		return state, fmt.Errorf("%w: the Raft entry that names a learner is %v, expected a shard, an epoch and a node",
 			ErrState, numbers)
 	}
 
-	s := int(numbers[0])
 	v := state.Views[s]
 	t := &state.Topology
 	move, due := shard.NextMove(t, v, s)
-	if !due || v.Epoch != numbers[1] || uint64(move.To) != numbers[2] || state.Members[move.To] == 0 {
+	isNextMove := due && v.Epoch == epoch && uint64(move.To) == learner
+	if !isNextMove || state.Members[move.To] == 0 {
 		return state, nil
 	}
 
@@ -107,9 +110,8 @@ func clearLearners(t shard.Topology, before, after []shard.View) shard.Topology 
 	return t
 }
 
-// appendTopology appends the encoding of a topology: topologyHeader numbers, the slots, the ring and the former ring,
-// and shardFields numbers for each shard. A slot is its status, the lengths of its name and address, and then one
-// number for each of their bytes.
+// appendTopology appends the encoding of a topology: a header, the slots, the ring and the former ring, and then the
+// target, the former target and the learner of each shard.
 func appendTopology(numbers []uint64, t *shard.Topology) []uint64 {
 	op := &t.Operation
 	course := uint64(0)
@@ -142,12 +144,6 @@ func appendTopology(numbers []uint64, t *shard.Topology) []uint64 {
 	return numbers
 }
 
-const (
-	topologyHeader = 7 // numbers before the slots of an encoded topology
-	slotHeader     = 3 // numbers before the name of an encoded slot
-	shardFields    = 5 // numbers for each shard in an encoded topology
-)
-
 // The encodings of an operation's flags, which exclude each other.
 const (
 	cancelledCourse = 1
@@ -155,57 +151,61 @@ const (
 )
 
 // readTopology is the inverse of appendTopology. It returns ErrState for malformed input.
-func readTopology(numbers []uint64, shards int) (shard.Topology, error) {
-	var t shard.Topology
+func readTopology(numbers []uint64, shards int) (t shard.Topology, err error) {
 	malformed := fmt.Errorf("%w: the encoded topology (%d numbers) is malformed for a cluster with %d shards",
 		ErrState, len(numbers), shards)
-	if len(numbers) < topologyHeader || numbers[1] > uint64(shard.Rebalance) ||
-		slices.Max(numbers[4:topologyHeader]) > shard.MaxNodes {
+
+	r := &reader{rest: numbers}
+	t.Revision = next(r)
+	kind, course := next(r), next(r)
+	replicas, slots := next(r), next(r)
+	ringLen, formerRingLen := next(r), next(r)
+	if kind > uint64(shard.Rebalance) || max(slots, ringLen, formerRingLen) > shard.MaxNodes {
 		return t, malformed
 	}
 
-	t.Revision = numbers[0]
 	op := &t.Operation
-	*op = shard.Operation{Kind: shard.OperationKind(numbers[1]), Replicas: int(numbers[3]),
-		Cancelled: numbers[2] == cancelledCourse, Healing: numbers[2] == healingCourse}
-	rest := numbers[topologyHeader:]
+	*op = shard.Operation{Kind: shard.OperationKind(kind), Replicas: int(replicas),
+		Cancelled: course == cancelledCourse, Healing: course == healingCourse}
 
-	for range numbers[4] {
-		if len(rest) < slotHeader || rest[0] > uint64(shard.SlotLeaving) || max(rest[1], rest[2]) > uint64(len(rest)) ||
-			slotHeader+rest[1]+rest[2] > uint64(len(rest)) {
+	for range slots {
+		status := next(r)
+		if status > uint64(shard.SlotLeaving) {
 			return t, malformed
 		}
 
-		text := textOf(rest[slotHeader : slotHeader+rest[1]+rest[2]])
-		t.Slots = append(t.Slots, shard.Slot{Name: text[:rest[1]], Address: text[rest[1]:],
-			Status: shard.SlotStatus(rest[0])})
-		rest = rest[slotHeader+len(text):]
+		nameLen, addressLen := next(r), next(r)
+		t.Slots = append(t.Slots, shard.Slot{Status: shard.SlotStatus(status), Name: textOf(take(r, nameLen)),
+			Address: textOf(take(r, addressLen))})
 	}
 
-	// All remaining numbers are node numbers. A learner is stored as its number plus one, so that 0 means none.
-	rings := int(numbers[5] + numbers[6])
-	if len(rest) != rings+shardFields*shards {
-		return t, malformed
+	for range ringLen {
+		t.Ring = append(t.Ring, int(next(r)))
 	}
-	nodes := make([]int, len(rest))
-	for i, n := range rest {
-		nodes[i] = int(min(n, shard.MaxNodes+1))
-		if i >= rings && (i-rings)%shardFields == shardFields-1 {
-			nodes[i]--
-		}
-		if nodes[i] >= len(t.Slots) {
-			return t, malformed
-		}
+	for range formerRingLen {
+		op.FormerRing = append(op.FormerRing, int(next(r)))
 	}
 
-	t.Ring = slices.Clip(nodes[:numbers[5]])
-	op.FormerRing = append([]int(nil), nodes[numbers[5]:rings]...)
-	for n := range slices.Chunk(nodes[rings:], shardFields) {
-		t.Targets = append(t.Targets, [2]int{n[0], n[1]})
-		t.Learners = append(t.Learners, n[4])
+	named := slices.Concat(t.Ring, op.FormerRing) // all nodes that need a slot
+	for range shards {
+		target := [2]int{int(next(r)), int(next(r))}
+		former := [2]int{int(next(r)), int(next(r))}
+		named = append(named, target[0], target[1], former[0], former[1])
+		learner := shard.NoNode
+		if learnerPlusOne := next(r); learnerPlusOne > 0 {
+			learner = int(learnerPlusOne - 1)
+			named = append(named, learner)
+		}
+
+		t.Targets = append(t.Targets, target)
+		t.Learners = append(t.Learners, learner)
 		if op.Kind != shard.NoOperation {
-			op.FormerTargets = append(op.FormerTargets, [2]int{n[2], n[3]})
+			op.FormerTargets = append(op.FormerTargets, former)
 		}
+	}
+
+	if !isExact(r) || slices.Min(named) < 0 || slices.Max(named) >= len(t.Slots) {
+		return t, malformed
 	}
 
 	return t, nil

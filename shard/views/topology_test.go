@@ -58,6 +58,11 @@ func TestResizedStateRoundTrip(t *testing.T) {
 }
 
 func TestMalformedTopologiesAreRejected(t *testing.T) {
+	const (
+		topologyHeader = 7 // numbers before the slots
+		shardFields    = 5 // numbers for each shard
+	)
+
 	state := resizedState()
 	whole := appendTopology(nil, &state.Topology)
 	last := len(whole) - 1

@@ -96,10 +96,14 @@ func awaitsTakeover(c *Service, id uint64, now int64) bool {
 		return false
 	}
 
-	return slices.ContainsFunc(c.State.Views, func(v shard.View) bool {
+	for _, v := range c.State.Views {
 		hadTime := now-c.peers[v.Backup].absentAt >= c.Timing.Gone
-		return v.Leader == shard.NodeOf(id) && shard.Witnessed(v) && !hadTime
-	})
+		if v.Leader == shard.NodeOf(id) && shard.Witnessed(v) && !hadTime {
+			return true
+		}
+	}
+
+	return false
 }
 
 // leaveJoint makes the Raft leader end a joint configuration that has lasted too long. Raft drops its own proposal
@@ -114,9 +118,14 @@ func leaveJoint(c Service, now int64) Service {
 	return c
 }
 
-// changeVotes makes the Raft leader propose a membership change. A leader that would lose its vote transfers its
-// leadership instead, and leaves the change to its successor.
-func changeVotes(c Service, steps []*raftpb.ConfChangeSingle, now int64, out []Effect) (Service, []Effect) {
+// changeVotes makes the Raft leader propose the next membership change. A leader that would lose its vote transfers
+// its leadership instead, and leaves the change to its successor.
+func changeVotes(c Service, now int64, out []Effect) (Service, []Effect) {
+	if !mayChangeConf(&c, now) {
+		return c, out
+	}
+
+	steps := nextVoteChange(&c, now)
 	if len(steps) == 0 {
 		return c, out
 	}

@@ -3,7 +3,6 @@ package views
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"tandem/shard"
 )
@@ -12,7 +11,7 @@ import (
 // placement, because the first views follow the order of the nodes alone (rule R91).
 func proposeZones(c Service, now int64) Service {
 	state := &c.State
-	ready := state.Version >= shard.ZonesSince && !c.Unhealthy && !c.CatchingUp && isMember(state.Members, c.Node, c.Self)
+	ready := state.Version >= shard.ZonesSince && takesPart(&c) && !c.CatchingUp
 	if !ready || now < c.nextZoneProposal {
 		return c
 	}
@@ -38,23 +37,15 @@ func proposeZones(c Service, now int64) Service {
 }
 
 func applyZone(state State, numbers []uint64) (State, error) {
-	if len(numbers) == 0 {
+	r := &reader{rest: numbers}
+	member := next(r)
+	if r.short {
 		return state, fmt.Errorf("%w: the Raft entry that records a zone has no member id", ErrState)
 	}
 
-	if node := shard.NodeOf(numbers[0]); isMember(state.Members, node, numbers[0]) {
-		state.Topology.Zones = shard.WithZone(state.Topology.Zones, node, textOf(numbers[1:]))
+	if node := shard.NodeOf(member); isMember(state.Members, node, member) {
+		state.Topology.Zones = shard.WithZone(state.Topology.Zones, node, textOf(r.rest))
 	}
 
 	return state, nil
-}
-
-// cutNames is like cutPrivate, for a format that begins with names that are joined by commas.
-func cutNames(numbers []uint64, format uint64) (names []string, rest []uint64) {
-	if len(numbers) < 2 || numbers[0] != format || numbers[1] > uint64(len(numbers)-2) {
-		return nil, numbers
-	}
-	end := 2 + numbers[1]
-
-	return strings.Split(textOf(numbers[2:end]), ","), numbers[end:]
 }
