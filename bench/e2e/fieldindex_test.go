@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"tandem/gateway/api"
 )
@@ -30,17 +29,6 @@ func (c *testCluster) sourcedPage(query string) (ids []string, source, next stri
 	}
 
 	return ids, got.header.Get(api.SourceHeader), next
-}
-
-// awaitSource waits until the count of a query, which asks every shard, has a source.
-func (c *testCluster) awaitSource(query, source string) {
-	c.t.Helper()
-	for began := time.Now(); c.must(200, "GET", "/api/user/count"+query, "").header.Get(api.SourceHeader) != source; {
-		time.Sleep(20 * time.Millisecond)
-		if time.Since(began) > time.Minute {
-			c.t.Fatalf("%s does not get the source %s", query, source)
-		}
-	}
 }
 
 func TestCursorsSurviveAnIndex(t *testing.T) {
@@ -68,10 +56,11 @@ func TestCursorsSurviveAnIndex(t *testing.T) {
 	}
 
 	// Each phase but the last reads two pages of every query.
-	for phase, step := range []struct{ method, source string }{{"", "scan"}, {"PUT", "index"}, {"DELETE", "scan"}, {"PUT", "index"}} {
-		if step.method != "" {
-			c.must(200, step.method, "/admin/indexes/attributes.org", "")
-			c.awaitSource("?attributes.org=3", step.source)
+	phases := []struct{ action, source string }{{"", "scan"}, {"create", "index"}, {"drop", "scan"}, {"create", "index"}}
+	for phase, step := range phases {
+		// One query's source proves nothing about the next, which may ask other replicas. The command waits for all.
+		if step.action != "" {
+			c.mustTandem("index", step.action, "attributes.org", "--wait")
 		}
 
 		for i := range queries {
