@@ -35,59 +35,77 @@ func copyShards(list []*simShard) []*simShard {
 	all := make([]*simShard, len(list))
 	for i, s := range list {
 		c := *s
-		c.records, c.history, c.filled = maps.Clone(s.records), slices.Clone(s.history), slices.Clone(s.filled)
-		c.events, c.indexes = slices.Clip(s.events), s.indexes.clone()
+		c.records = maps.Clone(s.records)
+		c.history = slices.Clone(s.history)
+		c.filled = slices.Clone(s.filled)
+		c.events = slices.Clip(s.events)
+		c.indexes = s.indexes.clone()
 		if s.staged != nil {
 			c.staged = copyShards([]*simShard{s.staged})[0]
 		}
 		all[i] = &c
 	}
+
 	return all
 }
 
 // begin checkpoints the entire log, as a starting node does once its store is open.
 func (d *simDisk) begin() {
-	d.writeAhead = simLog{shards: copyShards(d.shards), entries: maps.Clone(d.entries), totals: make([]uint64,
-		shard.RaftShard+1)}
+	d.writeAhead = simLog{
+		shards:  copyShards(d.shards),
+		entries: maps.Clone(d.entries),
+		totals:  make([]uint64, shard.RaftShard+1),
+	}
 }
+
+// isDamaged reports whether the next start will miss a batch.
+func (l *simLog) isDamaged() bool { return len(l.unreadable) > 0 || l.cut > 0 }
 
 // appendBatch appends parts that were synced together to the log, as one batch.
 func (w *simWorld) appendBatch(n *simNode, parts []simPart) {
-	l := &n.disk.writeAhead
 	if len(parts) == 0 {
 		return
 	}
-	shards, held := []int{}, w.heldBy(n)
+
+	shards := make([]int, len(parts))
 	for i := range parts {
-		s := parts[i].shard
-		if s < 0 {
-			s = shard.RaftShard
+		shards[i] = parts[i].shard
+		if isRaftPart(parts[i]) {
+			shards[i] = shard.RaftShard
 		}
-		shards = append(shards, s)
 	}
+
+	l := &n.disk.writeAhead
 	l.number++
-	head := shard.CountParts(n.start.Number, l.number, shards, held, l.totals)
-	l.log = append(l.log, simBatch{head, slices.Clone(parts)})
-	if w.chance(30) {
+	head := shard.CountParts(n.start.Number, l.number, shards, w.heldBy(n), l.totals)
+	l.log = append(l.log, simBatch{head: head, parts: slices.Clone(parts)})
+	if w.chance(30) { // a real node records this only now and then
 		l.synced = shard.BatchHead{Start: head.Start, Number: head.Number}
 	}
+
 	if len(l.log) > maxLogBatches {
 		for _, b := range l.log[:maxLogBatches/2] {
 			takeParts(l.shards, l.entries, b.parts)
 		}
-		l.log = append([]simBatch(nil), l.log[maxLogBatches/2:]...)
+		l.log = slices.Clone(l.log[maxLogBatches/2:])
 	}
 }
+
+func isRaftPart(p simPart) bool { return p.shard < 0 }
 
 // heldBy returns the shards of which a node stores a replica.
 func (w *simWorld) heldBy(n *simNode) []int {
 	held := []int{}
 	for s := range w.plan.layout.Shards {
-		if w.plan.movable && n.disk.shards[s].family ||
-			!w.plan.movable && shard.HasRole(shard.InitialView(w.plan.layout, s), n.number) {
+		holds := n.disk.shards[s].family
+		if !w.plan.movable {
+			holds = shard.HasRole(shard.InitialView(w.plan.layout, s), n.number)
+		}
+		if holds {
 			held = append(held, s)
 		}
 	}
+
 	return held
 }
 
@@ -99,6 +117,7 @@ func takeParts(shards []*simShard, entries map[string][]byte, parts []simPart) {
 			shards[p.shard].take(p)
 			continue
 		}
+
 		for _, f := range p.entries {
 			if f.Delete {
 				delete(entries, f.Key)
@@ -123,7 +142,8 @@ func (s *simShard) take(p *simPart) {
 		s.wipe()
 	case replica.Drop:
 		s.wipe()
-		s.suffix, s.kept = shard.Suffix{}, nil
+		s.suffix = shard.Suffix{}
+		s.kept = nil
 	case replica.PersistSuffix:
 		s.takeSuffix(fx)
 	case replica.PersistRecords:
@@ -131,48 +151,72 @@ func (s *simShard) take(p *simPart) {
 			s.records[r.ID] = r
 		}
 	case replica.PersistWindow:
-		s.filled = append(s.filled[:len(s.filled):len(s.filled)], fx.Entries...)
+		s.filled = append(slices.Clip(s.filled), fx.Entries...)
 	case replica.PersistHistory:
-		s.last, s.history = fx.LSN, append([]shard.Position(nil), fx.History...)
-		s.filled = append(s.filled[:len(s.filled):len(s.filled)], fx.Entries...)
+		s.last = fx.LSN
+		s.history = append([]shard.Position(nil), fx.History...)
+		s.filled = append(slices.Clip(s.filled), fx.Entries...)
 	case replica.Persist:
 		for i := range fx.Entries {
-			e := &fx.Entries[i]
-			if h := len(s.history); h == 0 || s.history[h-1].Epoch < e.Epoch {
-				s.history = append(s.history, shard.Position{Epoch: e.Epoch, LSN: e.LSN})
-			}
-			s.last = e.LSN
-			delete(s.records, e.ID)
-			if e.Result != shard.Deleted {
-				s.records[e.ID] = shard.RecordOf(e)
-			}
+			s.takeEntry(&fx.Entries[i])
 		}
 	}
+
 	s.indexes.take(p.index)
 }
 
-// corruptLog kills a node and makes one batch of its log unreadable, or truncates the log. If the node may have the
-// only copy of some data, only detectable corruption is injected.
+func (s *simShard) takeEntry(e *shard.Entry) {
+	beginsEpoch := len(s.history) == 0 || s.history[len(s.history)-1].Epoch < e.Epoch
+	if beginsEpoch {
+		s.history = append(s.history, shard.Position{Epoch: e.Epoch, LSN: e.LSN})
+	}
+
+	s.last = e.LSN
+	delete(s.records, e.ID)
+	if e.Result != shard.Deleted {
+		s.records[e.ID] = shard.RecordOf(e)
+	}
+}
+
+// corruptLog kills a node and makes one batch of its log unreadable, or truncates the log. It does nothing if the
+// protocol is not meant to survive that.
 func (w *simWorld) corruptLog(n *simNode, down int64) {
-	l, spare := &n.disk.writeAhead, w.healthy()
+	l := &n.disk.writeAhead
+	hasOtherCopy := w.healthy()
 	if len(l.log) == 0 {
 		return
 	}
+
+	// Damage to the last batch looks like an unfinished write, unless the node has recorded that it was synced.
 	at := w.rng.IntN(len(l.log))
-	known := at+1 < len(l.log) || l.log[at].head.Number <= l.synced.Number
-	ofRaft := slices.ContainsFunc(l.log[at].parts, func(p simPart) bool { return p.shard < 0 })
-	w.silentTruncation = w.silentTruncation && !spare
-	if !known && (ofRaft || !spare) || n.up && n.disk.writing || w.silentTruncation || !w.allMembers() {
+	batch := l.log[at]
+	isRecorded := batch.head.Number <= l.synced.Number
+	isDetectable := at < len(l.log)-1 || isRecorded
+
+	// Only a peer can make up for an undetected loss, and not for one of Raft's votes.
+	isTolerable := isDetectable || (hasOtherCopy && !slices.ContainsFunc(batch.parts, isRaftPart))
+	isWriting := n.up && n.disk.writing
+	if hasOtherCopy {
+		w.silentTruncation = false
+	}
+	if !isTolerable || isWriting {
 		return
 	}
-	w.silentTruncation, n.logDamaged = !known, true
+	if w.silentTruncation || !w.allMembers() { // the cluster has yet to recover from the last loss
+		return
+	}
+
+	w.silentTruncation = !isDetectable
+	n.logDamaged = true
 	w.kill(n, down)
 	w.tracef("batch %d in the WAL of node %d is now corrupt", l.log[at].head.Number, n.number)
+
 	if l.log[at].head.Number <= l.synced.Number && w.chance(30) {
 		w.counters["corruption: the WAL is truncated"]++
 		l.cut = len(l.log) - at
 		return
 	}
+
 	w.counters["corruption: a WAL batch"]++
 	l.unreadable = append(l.unreadable, at)
 	for next := at + 1; next < len(l.log) && w.chance(40); next++ {
@@ -184,74 +228,121 @@ func (w *simWorld) corruptLog(n *simNode, down int64) {
 // losing it before the first has been removed from the configuration.
 func (w *simWorld) allMembers() bool {
 	newest := w.newest()
+
 	return !slices.ContainsFunc(w.nodes, func(n *simNode) bool {
 		if n.spare {
 			return n.dead
 		}
-		return len(n.disk.writeAhead.unreadable)+n.disk.writeAhead.cut > 0 ||
-			memberOf(newest, n.number) != n.member || n.rollbackPending ||
-			n.rolledBack && (!n.up || newest.Starts[n.number] != n.start) || len(n.service.Conf.VotersOutgoing) > 0
+
+		isMember := memberOf(newest, n.number) == n.member
+		if !isMember || n.disk.writeAhead.isDamaged() {
+			return true
+		}
+
+		mayBeStale := n.rollbackPending || (n.rolledBack && (!n.up || newest.Starts[n.number] != n.start))
+		isJoint := len(n.service.Conf.VotersOutgoing) > 0
+
+		return mayBeStale || isJoint
 	})
 }
 
 // recover opens a node's store as a real node does: it verifies the log before replaying it, and marks corrupt shards.
 func (w *simWorld) recover(n *simNode) {
 	d := &n.disk
-	l := &d.writeAhead
 	w.checkReplay(n)
-	if len(l.unreadable)+l.cut > 0 {
-		pieces, shards, entries := []shard.LogPiece{}, copyShards(l.shards), maps.Clone(l.entries)
-		for i, b := range l.log[:len(l.log)-l.cut] {
-			piece := shard.LogPiece{Kind: shard.WholeBatch, Head: b.head}
-			switch {
-			case slices.Contains(l.unreadable, i):
-				if w.chance(30) {
-					pieces = append(pieces, shard.LogPiece{Kind: shard.BegunBatch})
-				}
-				piece = shard.LogPiece{Kind: shard.BadPlace}
-			case slices.Contains(l.skipped, i):
-				piece.Kind = shard.PassedBatch
-			default:
-				takeParts(shards, entries, b.parts)
-			}
-			pieces = append(pieces, piece)
-		}
-		verdict := shard.JudgeLog(pieces, w.heldBy(n), shard.LogKnown{Synced: l.synced, SameBoot: n.lost < n.process-1})
-		w.tracef("node %d: WAL check result: %+v", n.number, verdict)
-		for s, found := range shards {
-			before := d.shards[s]
-			if before.corrupt { // unrelated corruption, which persists
-				continue
-			}
-			same := found.last == before.last && reflect.DeepEqual(found.records, before.records) &&
-				reflect.DeepEqual(found.history, before.history) && reflect.DeepEqual(found.suffix, before.suffix) &&
-				found.indexes.equal(before.indexes)
-			if !same && !slices.Contains(verdict.Missing, s) && verdict.End == shard.DamagedEnd {
-				w.fail("node %d: shard %d lost writes to WAL corruption, but recovery did not report it: got LSN %d, want %d", n.number,
-					s, found.last, before.last)
-			}
-			before.records, before.last, before.history, before.filled = found.records, found.last, found.history, found.filled
-			before.suffix, before.kept, before.events, before.indexes = found.suffix, found.kept, found.events, found.indexes
-		}
-		d.entries = entries
-		if verdict.Doubtful {
-			w.doubt(n)
-		}
-		for _, s := range verdict.Missing {
-			d.marks[s] = shard.Mark{Store: n.member, Copy: d.copyOf(s), Reason: "the WAL is corrupt"}
-		}
+	if d.writeAhead.isDamaged() {
+		w.recoverDamagedLog(n)
 	}
+
+	// A store that has lost its Raft state rejoins under the next generation of its member id.
 	if shard.MarkHolds(d.marks[shard.RaftShard], n.member, 0) {
 		w.counters["corruption: the Raft state"]++
 		delete(d.marks, shard.RaftShard)
 		generation := shard.GenerationOf(n.member)
 		next, _ := shard.NextGeneration(generation, 0) // only a new store displaces another
-		n.member, d.entries = shard.MemberOf(n.member-shard.MemberOf(0, generation), next), map[string][]byte{}
+		n.member = shard.MemberOf(n.member-shard.MemberOf(0, generation), next)
+		d.entries = map[string][]byte{}
 	}
+
 	for _, s := range d.shards {
 		s.staged = nil
 	}
 	d.begin()
+}
+
+// recoverDamagedLog sets a node's disk to what is left of its log. If shard.JudgeLog sees the damage, it must name every
+// shard that has lost something.
+func (w *simWorld) recoverDamagedLog(n *simNode) {
+	d := &n.disk
+	pieces, shards, entries := w.readDamagedLog(&d.writeAhead)
+	known := shard.LogKnown{Synced: d.writeAhead.synced, SameBoot: n.lost < n.process-1}
+	verdict := shard.JudgeLog(pieces, w.heldBy(n), known)
+	w.tracef("node %d: WAL check result: %+v", n.number, verdict)
+
+	for s, found := range shards {
+		before := d.shards[s]
+		if before.corrupt { // unrelated corruption, which persists
+			continue
+		}
+
+		isOverlooked := !found.hasDataOf(before) && !slices.Contains(verdict.Missing, s)
+		if isOverlooked && verdict.End == shard.DamagedEnd {
+			w.fail("node %d: shard %d lost writes to WAL corruption, but recovery did not report it: got LSN %d, want %d",
+				n.number, s, found.last, before.last)
+		}
+		before.replaceData(found)
+	}
+
+	d.entries = entries
+	if verdict.Doubtful {
+		w.doubt(n)
+	}
+	for _, s := range verdict.Missing {
+		d.marks[s] = shard.Mark{Store: n.member, Copy: d.copyOf(s), Reason: "the WAL is corrupt"}
+	}
+}
+
+// readDamagedLog returns what a start finds in a log, and the state after the batches that it replays.
+func (w *simWorld) readDamagedLog(l *simLog) (pieces []shard.LogPiece, shards []*simShard, entries map[string][]byte) {
+	shards = copyShards(l.shards)
+	entries = maps.Clone(l.entries)
+
+	for i, b := range l.log[:len(l.log)-l.cut] {
+		switch {
+		case slices.Contains(l.unreadable, i):
+			if w.chance(30) { // the damage begins in the middle of the batch
+				pieces = append(pieces, shard.LogPiece{Kind: shard.BegunBatch})
+			}
+			pieces = append(pieces, shard.LogPiece{Kind: shard.BadPlace})
+		case slices.Contains(l.skipped, i):
+			pieces = append(pieces, shard.LogPiece{Kind: shard.PassedBatch, Head: b.head})
+		default:
+			pieces = append(pieces, shard.LogPiece{Kind: shard.WholeBatch, Head: b.head})
+			takeParts(shards, entries, b.parts)
+		}
+	}
+
+	return pieces, shards, entries
+}
+
+// hasDataOf reports whether two copies of a shard have the same writes.
+func (s *simShard) hasDataOf(other *simShard) bool {
+	sameLog := s.last == other.last && reflect.DeepEqual(s.history, other.history)
+	sameUsers := reflect.DeepEqual(s.records, other.records) && s.indexes.equal(other.indexes)
+
+	return sameLog && sameUsers && reflect.DeepEqual(s.suffix, other.suffix)
+}
+
+// replaceData takes over everything that the log determines.
+func (s *simShard) replaceData(from *simShard) {
+	s.records = from.records
+	s.last = from.last
+	s.history = from.history
+	s.filled = from.filled
+	s.suffix = from.suffix
+	s.kept = from.kept
+	s.events = from.events
+	s.indexes = from.indexes
 }
 
 // copyOf returns the number of a shard's current copy, or 0 for the Raft state, whose copies are not numbered.
@@ -259,5 +350,6 @@ func (d *simDisk) copyOf(s int) uint32 {
 	if s == shard.RaftShard {
 		return 0
 	}
+
 	return d.shards[s].copied
 }
