@@ -9,16 +9,22 @@ import "tandem/shard"
 // staysDoubtful reports whether a replica's doubt lasts into the view v. A backup that is readmitted has been repaired.
 // If the leader is alone, it has nothing to compare with, and its backup cannot take over.
 func staysDoubtful(s *Share, v shard.View, self int) bool {
-	readmitted := s.Known && !s.View.InSync && v.InSync && s.View.Backup == self
+	wasOutOfSync := s.Known && s.View.Backup == self && !s.View.InSync
+	readmitted := wasOutOfSync && v.InSync
+	canCompare := shard.HasRole(v, self) && !shard.Alone(v)
 
-	return s.Doubtful && shard.HasRole(v, self) && !shard.Alone(v) && !readmitted
+	return s.Doubtful && canCompare && !readmitted
 }
 
 // resolveDoubts ends the doubt of each replica whose log is at least as long as the one that the peer's ping reports.
-func resolveDoubts(p Session, e *Event) Session {
+func resolveDoubts(p *Session, e *Event) {
+	if ignoresPing(p, e) {
+		return
+	}
+
 	for i := range p.Shares {
 		s := &p.Shares[i]
-		if !s.Doubtful || ignoresPing(&p, e) {
+		if !s.Doubtful {
 			continue
 		}
 
@@ -28,6 +34,4 @@ func resolveDoubts(p Session, e *Event) Session {
 			}
 		}
 	}
-
-	return p
 }

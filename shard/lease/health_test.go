@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"fmt"
 	"testing"
 
 	"tandem/shard"
@@ -35,12 +36,14 @@ func takes(n int64) func(int64) int64 { return func(int64) int64 { return n } }
 
 // play runs a scene for length ms, or until node 0 proposes a view.
 func play(s scene, length int64) (o outcome) {
-	p, later := sessionAt(0, s.view, 1000*ms), map[int64][]Event{}
-	claims := []Claim{{0, s.view.Epoch}}
+	p := sessionAt(0, s.view, 1000*ms)
+	later := map[int64][]Event{} // by the time at which they arrive
+	claims := []Claim{{Shard: 0, Epoch: s.view.Epoch}}
 
 	for at := int64(1); at <= length && o.proposed == 0; at++ {
 		is := func(f func(int64) bool) bool { return f != nil && f(at) }
-		now, events := (1000+at)*ms, later[at]
+		now := (1000 + at) * ms
+		events := later[at]
 		if at%20 == 1 && !is(s.silent) && !s.pingless {
 			ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: now, Lease: 100 * ms, Compares: true,
 				Stalled: is(s.stalled), Unhealthy: is(s.suspended)}
@@ -73,7 +76,8 @@ func play(s scene, length int64) (o outcome) {
 			case fx.Kind == SendPong && len(fx.Claims) > 0:
 				o.lastPromise = at
 			case fx.Kind == DropsPeer:
-				o.proposed, o.cause = at, fx.Cause
+				o.proposed = at
+				o.cause = fx.Cause
 			}
 			if fx.Faster && o.faster == 0 {
 				o.faster = at
@@ -85,18 +89,21 @@ func play(s scene, length int64) (o outcome) {
 }
 
 func TestDisksAreCompared(t *testing.T) {
+	stallsUntil300 := func(began int64) int64 { return max(1, 300-began) }
+
 	for name, c := range map[string]struct {
 		probe    func(int64) int64
 		from, to int64 // ms: the range in which a ping must first report that this disk is faster
 	}{
-		"this disk is fast":                   {takes(1), 30, 40},
-		"both disks hang":                     {takes(5000), 0, 0},
-		"this disk is slow, the peer's hangs": {takes(40), 150, 250},
-		"a stall of both disks has ended":     {func(began int64) int64 { return max(1, 300-began) }, 330, 420},
+		"this disk is fast":                   {probe: takes(1), from: 30, to: 40},
+		"both disks hang":                     {probe: takes(5000)},
+		"this disk is slow, the peer's hangs": {probe: takes(40), from: 150, to: 250},
+		"a stall of both disks has ended":     {probe: stallsUntil300, from: 330, to: 420},
 	} {
 		o := play(scene{view: inSync, probe: c.probe, stalled: always}, 1000)
-		if o.faster < c.from || o.faster > c.to || o.proposed > 0 {
-			t.Errorf("%s: got %+v, want faster between %d and %d ms and no proposal", name, o, c.from, c.to)
+		wantBetween(t, name+": the first report of a faster disk", o.faster, c.from, c.to)
+		if o.proposed > 0 {
+			t.Errorf("%s: got a proposal at %d ms, want none", name, o.proposed)
 		}
 	}
 
@@ -111,8 +118,10 @@ func TestDisksAreCompared(t *testing.T) {
 func TestSuspendedPeerIsReplacedOnlyByFasterNode(t *testing.T) {
 	for _, view := range []shard.View{inSync, {Epoch: 1, Leader: 1, Backup: 0, InSync: true}} {
 		s := scene{view: view, probe: takes(1), stalled: always, suspended: after(50)}
-		if o := play(s, 1000); o.proposed < 130 || o.proposed > 170 || o.cause != Suspended {
-			t.Errorf("view %+v, fast local disk: got %+v, want a proposal between 130 and 170 ms with cause Suspended", view, o)
+		o := play(s, 1000)
+		wantBetween(t, fmt.Sprintf("view %+v, fast local disk: the proposal", view), o.proposed, 130, 170)
+		if o.cause != Suspended {
+			t.Errorf("view %+v, fast local disk: got cause %q, want %q", view, o.cause, Suspended)
 		}
 
 		s.suspended = func(at int64) bool { return at >= 50 && at < 130 }
@@ -122,8 +131,12 @@ func TestSuspendedPeerIsReplacedOnlyByFasterNode(t *testing.T) {
 
 		s.suspended = after(50)
 		s.probe = func(began int64) int64 { return 1 + began/60*5000 }
-		if o := play(s, 1000); o.faster == 0 || o.proposed > 0 {
-			t.Errorf("view %+v, the local disk stalls too: got %+v, want a report of a faster disk but no proposal", view, o)
+		o = play(s, 1000)
+		if o.faster == 0 {
+			t.Errorf("view %+v, the local disk stalls too: got no report of a faster disk, want one before that", view)
+		}
+		if o.proposed > 0 {
+			t.Errorf("view %+v, the local disk stalls too: got a proposal at %d ms, want none", view, o.proposed)
 		}
 	}
 }
@@ -131,8 +144,11 @@ func TestSuspendedPeerIsReplacedOnlyByFasterNode(t *testing.T) {
 func TestLateBackupIsKeptUntilPromiseExpires(t *testing.T) {
 	late := scene{view: inSync, probe: takes(1), notice: shard.BackupLate}
 	grace := DefaultTiming().Grace / ms
-	if o := play(late, 1000); o.cause != LateAck || o.proposed < 90 || o.proposed > o.lastPromise+grace || o.lastPromise > 10 {
-		t.Errorf("fast local disk: got %+v, want no grant after 10 ms, and a LateAck proposal from 90 ms until the last promise ends", o)
+	o := play(late, 1000)
+	wantBetween(t, "fast local disk: the last grant", o.lastPromise, 0, 10)
+	wantBetween(t, "fast local disk: the proposal", o.proposed, 90, o.lastPromise+grace)
+	if o.cause != LateAck {
+		t.Errorf("fast local disk: got cause %q, want %q", o.cause, LateAck)
 	}
 
 	if o := play(scene{view: inSync, probe: takes(1), notice: shard.BackupLate, pingless: true}, 1000); o.cause != LateAck {
@@ -149,7 +165,8 @@ func TestLateBackupIsKeptUntilPromiseExpires(t *testing.T) {
 		t.Errorf("the backup reports a stalled disk but is also disconnected: got %+v, want cause LateAck", o)
 	}
 
-	late.stalled, late.probe = nil, takes(5000)
+	late.stalled = nil
+	late.probe = takes(5000)
 	if o := play(late, 1000); o.proposed > 0 {
 		t.Errorf("slow local disk: got %+v, want no proposal", o)
 	}
@@ -177,9 +194,11 @@ func TestTimeoutsGrowWithRoundTrips(t *testing.T) {
 		idle := play(scene{view: view, silent: after(1000)}, 2000)
 		busy := play(scene{view: view, silent: after(1000), trip: 40}, 2000)
 
-		if longer := busy.proposed - idle.proposed; idle.proposed == 0 || longer < 100 || longer > maxSlack/ms {
-			t.Errorf("view %+v, unresponsive peer: got %+v when idle and %+v when saturated, want the second proposal 100 ms to maxSlack later", view, idle, busy)
+		if idle.proposed == 0 {
+			t.Errorf("view %+v: got no proposal on an idle machine, want one", view)
 		}
+		delay := busy.proposed - idle.proposed
+		wantBetween(t, fmt.Sprintf("view %+v: the delay that load adds", view), delay, 100, maxSlack/ms)
 	}
 }
 
@@ -201,7 +220,9 @@ func TestPauseIsNotSustainedLoad(t *testing.T) {
 func TestClosedConnectionResetsSlack(t *testing.T) {
 	for _, timedOut := range []bool{false, true} {
 		p := sessionAt(0, inSync, 1000*ms)
-		p.Slack, p.LastHeard, p.Shares[0].Since = maxSlack, 1000*ms, 500*ms
+		p.Slack = maxSlack
+		p.LastHeard = 1000 * ms
+		p.Shares[0].Since = 500 * ms
 		p.Shares[0].Heard = 1000 * ms
 
 		_, out := stepAll(p, Event{Kind: LinkBroken, TimedOut: timedOut, Now: 1001 * ms}, Event{Kind: Ticked, Now: 1005 * ms})
@@ -213,7 +234,8 @@ func TestClosedConnectionResetsSlack(t *testing.T) {
 
 func TestFailedBackupIsDroppedAfterSuspensionEnds(t *testing.T) {
 	p := sessionAt(0, inSync, 1000*ms)
-	p.LastHeard, p.Shares[0].Heard = 1000*ms, 1000*ms
+	p.LastHeard = 1000 * ms
+	p.Shares[0].Heard = 1000 * ms
 
 	p, out := stepAll(p, Event{Kind: DiskChanged, Disk: shard.DiskSlow, Now: 1001 * ms},
 		Event{Kind: NoticeGiven, Notice: shard.BackupTimedOut, Epoch: inSync.Epoch, Now: 1002 * ms})
@@ -223,7 +245,7 @@ func TestFailedBackupIsDroppedAfterSuspensionEnds(t *testing.T) {
 
 	_, out = stepAll(p, Event{Kind: DiskChanged, Disk: shard.DiskHealthy, Now: 1003 * ms},
 		Event{Kind: Ticked, Now: 1045 * ms})
-	if n, fx := countEffects(out, DropsPeer); n != 1 || fx.Cause != CannotStore {
-		t.Errorf("after the suspension: got %+v, want one DropsPeer effect with cause CannotStore", out)
+	if fx := wantEffects(t, "after the suspension", out, DropsPeer, 1); fx.Cause != CannotStore {
+		t.Errorf("after the suspension: got cause %q, want %q", fx.Cause, CannotStore)
 	}
 }

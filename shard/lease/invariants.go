@@ -68,15 +68,19 @@ func checkTransition(before, after *Share, peerRestarted bool) error {
 func checkRole(p *Session, s *Share) error {
 	leads := s.View.Leader == p.Self
 	proposes := s.Proposed.Epoch > 0
+	proposesNewLeader := proposes && s.Proposed.Leader != s.View.Leader
+	hasLeaderState := s.Restarted || s.AckRequired || s.Drain > 0
+	mayTakeOver := !leads && !shard.Alone(s.View)
+	inSyncBackup := !leads && s.View.InSync
 
 	switch {
 	case proposes && s.Proposed.Epoch != s.View.Epoch+1:
 		return fmt.Errorf("R6: epoch %d is proposed while the current epoch is %d, want the current epoch plus one", s.Proposed.Epoch, s.View.Epoch)
-	case proposes && s.Proposed.Leader != s.View.Leader && !s.View.InSync && !shard.Witnessed(s.Proposed):
+	case proposesNewLeader && !s.View.InSync && !shard.Witnessed(s.Proposed):
 		return errors.New("R6: an out-of-sync replica is proposed as leader, want only an in-sync backup to take over")
-	case !leads && (s.Restarted || s.AckRequired || s.Drain > 0):
+	case !leads && hasLeaderState:
 		return errors.New("a backup has Restarted, AckRequired or Drain set, want them set only on a leader")
-	case (leads || shard.Alone(s.View)) && s.LeaderRestarted, (leads || !s.View.InSync) && (s.Unverified || s.Behind):
+	case !mayTakeOver && s.LeaderRestarted, !inSyncBackup && (s.Unverified || s.Behind):
 		return errors.New("LeaderRestarted, Unverified or Behind is set on a replica that is not an in-sync backup, " +
 			"want them unset")
 	}

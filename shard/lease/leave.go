@@ -1,5 +1,7 @@
 package lease
 
+import "time"
+
 // Obstacle is the reason why a stopping node is still needed for a shard. It decides how long it waits (rule R104).
 type Obstacle string
 
@@ -18,12 +20,12 @@ const (
 	RepairStuck   Obstacle = "the peer's replica cannot be repaired now (see tandem status)"
 )
 
-// How long an obstacle may take to pass without an operator, in ns.
+// How long an obstacle may take to pass without an operator.
 const (
-	electionPatience = 5e9
-	diskPatience     = 15e9
-	restartPatience  = 120e9 // for replaying a WAL, or for several DNS caches in a row, of 30 s each
-	maxExtraPatience = 5e9   // see KeepsWaiting
+	electionPatience = int64(5 * time.Second)
+	diskPatience     = int64(15 * time.Second)
+	restartPatience  = int64(2 * time.Minute) // for replaying a WAL, or for several DNS caches in a row, of 30 s each
+	maxExtraPatience = int64(5 * time.Second) // the most that an earlier wait adds to the wait for a silent peer
 )
 
 // Contact is what a node knows about a peer, apart from their session.
@@ -37,7 +39,7 @@ type Contact struct {
 
 // ObstacleTo returns what delays the handover of a shard to the session's peer.
 func ObstacleTo(p *Session, c Contact, now int64) Obstacle {
-	started := p.Pinged > 0 && now-p.Pinged <= p.Timing.Silent+p.Slack
+	started := p.Pinged > 0 && now-p.Pinged <= peerTimeout(p)
 
 	switch {
 	case p.PeerLeaves:
@@ -48,11 +50,11 @@ func ObstacleTo(p *Session, c Contact, now int64) Obstacle {
 		return PeerUndialled
 	case !c.Connected:
 		return PeerDown
-	case p.Unhealthy && c.Suffices && !p.PeerUnhealthy:
+	case p.Suspended && c.Suffices && !p.PeerSuspended:
 		return SelfReplaced
-	case p.Unhealthy:
+	case p.Suspended:
 		return SelfSuspended
-	case p.PeerUnhealthy && started: // otherwise the report may be from its previous process
+	case p.PeerSuspended && started: // otherwise the report may be from its previous process
 		return PeerSuspended
 	case p.LeaderlessAt > 0:
 		return NoMajority

@@ -19,7 +19,8 @@ func waitBehind(w *Waited, obstacle Obstacle, lasts time.Duration) (waited time.
 func TestStopWaitsWhileThatCanHelp(t *testing.T) {
 	ping := Event{Kind: PingReceived, Store: 7, Start: 2, Lease: 100 * ms}
 	leaving, suspended := ping, ping
-	leaving.Leaving, suspended.Unhealthy = true, true
+	leaving.Leaving = true
+	suspended.Unhealthy = true
 	leaderless := Event{Kind: RaftLost}
 	full := Event{Kind: DiskChanged, Disk: shard.DiskSlow}
 	up := Contact{Connected: true, Calls: true}

@@ -13,7 +13,8 @@ func learnerTakeover(restarted bool, namedAt, cutAt, firstPing, lastPing int64) 
 	sessions := NewSessions(Config{Nodes: 3, Self: 2, Shards: []int{0}, Number: 2, Timing: DefaultTiming(),
 		LastEntries: []shard.Position{{Epoch: 1, LSN: 8}}}, 0)
 	learn := func(v shard.View, learner int, now int64) {
-		views, topology := []shard.View{v}, shard.Topology{Learners: []int{learner}}
+		views := []shard.View{v}
+		topology := shard.Topology{Learners: []int{learner}}
 		Assign(sessions, 2, views, &topology, now)
 		for _, p := range sessions {
 			if p != nil {
@@ -34,7 +35,7 @@ func learnerTakeover(restarted bool, namedAt, cutAt, firstPing, lastPing int64) 
 		events := []Event{{Kind: Ticked, Now: at * ms}}
 		if firstPing <= at && at <= lastPing {
 			events = append(events, Event{Kind: PingReceived, Store: 7, Start: 4, At: at * ms, Lease: 100 * ms, Now: at * ms,
-				LastEntries: []LastEntry{{0, 2, shard.Position{Epoch: 1, LSN: 9}}}})
+				LastEntries: report(2, shard.Position{Epoch: 1, LSN: 9})})
 		}
 
 		var out []Effect
@@ -53,10 +54,14 @@ func TestTakeoverAfterACutover(t *testing.T) {
 		restarted                                 bool
 		namedAt, cutAt, firstPing, lastPing, want int64
 	}{
-		{"the leader died before the cutover was granted", false, 500, 1080, 500, 1000, 1125},
-		{"the leader died just as it was granted", false, 500, 1080, 500, 1075, 1200},
-		{"a restarted learner lacks a write", true, 500, 1080, 500, 3000, 0},
-		{"the same, and the cutover precedes the first ping", true, 500, 505, 545, 3000, 0},
+		{name: "the leader died before the cutover was granted",
+			namedAt: 500, cutAt: 1080, firstPing: 500, lastPing: 1000, want: 1125},
+		{name: "the leader died just as it was granted",
+			namedAt: 500, cutAt: 1080, firstPing: 500, lastPing: 1075, want: 1200},
+		{name: "a restarted learner lacks a write",
+			restarted: true, namedAt: 500, cutAt: 1080, firstPing: 500, lastPing: 3000},
+		{name: "the same, and the cutover precedes the first ping",
+			restarted: true, namedAt: 500, cutAt: 505, firstPing: 545, lastPing: 3000},
 	} {
 		if got := learnerTakeover(c.restarted, c.namedAt, c.cutAt, c.firstPing, c.lastPing); got != c.want {
 			t.Errorf("%s: got a takeover at %d ms, want %d (0 for none)", c.name, got, c.want)
@@ -73,7 +78,7 @@ func TestRemovingALearnerDoesNotDelayATakeover(t *testing.T) {
 	p, _ := stepAll(sessionAt(1, inSync, 1000*ms),
 		Event{Kind: ViewsLearnt, Store: 7, Now: 1000 * ms, Views: []shard.View{inSync, {}, {}},
 			Topology: shard.Topology{Learners: []int{2, shard.NoNode, shard.NoNode}}},
-		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
+		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: claimsIn(1), Now: 1000 * ms})
 	p, _ = stepAll(p, ticksOf(1005*ms, 1100*ms)...)
 	p, _ = stepAll(p, Event{Kind: PingReceived, Store: 7, Start: 1, At: 2, Lease: 100 * ms, Unhealthy: true, Now: 1100 * ms},
 		Event{Kind: ViewsLearnt, Store: 7, Now: 1100 * ms, Views: []shard.View{renewed, {}, {}}})

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"math"
 	"testing"
 
 	"tandem/shard"
@@ -9,33 +10,40 @@ import (
 // A lease that the grace period does not cover is not granted, which is logged once. A peer that restarts with another
 // lease time is checked against the new one.
 func TestLeaseLongerThanGraceIsNotGranted(t *testing.T) {
-	p, noted := sessionAt(1, shard.View{Epoch: 1, Leader: 0, Backup: 1, InSync: true}, 1000*ms), 0
-	for i, c := range []struct {
+	p := sessionAt(1, inSync, 1000*ms)
+	now := 1000 * ms
+
+	for _, c := range []struct {
+		name           string
 		process, lease int64
-		promised       bool
-		notes          int // total number of TooLong effects so far
-	}{{1, 100 * ms, true, 0}, {1, 109 * ms, true, 0}, {1, 110 * ms, false, 1}, {1, 110 * ms, false, 1},
-		{2, 1000 * ms, false, 2}, {2, 0, false, 3}, {2, 1<<63 - 1, false, 4}, {3, 100 * ms, true, 4},
-		{3, 110 * ms, false, 5}} {
-		p.Shares[0].LeaderRestarted = false // rule R9 is tested elsewhere
-		now := 1000*ms + int64(i+1)*ms
+		granted        bool
+		logs           int
+	}{
+		{name: "the default", process: 1, lease: 100 * ms, granted: true},
+		{name: "the longest that is covered", process: 1, lease: 109 * ms, granted: true},
+		{name: "too long", process: 1, lease: 110 * ms, logs: 1},
+		{name: "too long again", process: 1, lease: 110 * ms},
+		{name: "longer after a restart", process: 2, lease: 1000 * ms, logs: 1},
+		{name: "zero", process: 2, lease: 0, logs: 1},
+		{name: "the maximum", process: 2, lease: math.MaxInt64, logs: 1},
+		{name: "covered, but refused for the restart (rule R9)", process: 3, lease: 100 * ms},
+		{name: "too long after a covered one", process: 3, lease: 110 * ms, logs: 1},
+	} {
+		now += ms
 		p.LastHeard = now
+		p.Shares[0].LeaderRestarted = false // only the ping that announces a restart is refused for it
+
 		var out []Effect
-		p, out = Step(p, &Event{Kind: PingReceived, Store: 7, Start: c.process, At: now, Lease: c.lease, Claims: []Claim{{0, 1}},
-			Now: now}, nil)
-		claims, answered := 0, p.Shares[0].Answered == now
-		for _, fx := range out {
-			if fx.Kind == TooLong {
-				noted++
-			}
-			if fx.Kind == SendPong {
-				claims += len(fx.Claims)
-			}
+		p, out = stepAll(p, Event{Kind: PingReceived, Store: 7, Start: c.process, At: now, Lease: c.lease,
+			Claims: claimsIn(1), Now: now})
+
+		wantEffects(t, c.name, out, TooLong, c.logs)
+		pong := wantEffects(t, c.name, out, SendPong, 1)
+		if got := len(pong.Claims) == 1; got != c.granted {
+			t.Errorf("%s: lease granted: got %t, want %t", c.name, got, c.granted)
 		}
-		if c.process == 1 && (claims == 1) != c.promised || claims > 0 && !c.promised || answered != (claims == 1) ||
-			noted != c.notes {
-			t.Errorf("lease time %d, process %d: got %d grants, promise recorded: %v, %d TooLong effects; want %+v",
-				c.lease, c.process, claims, answered, noted, c)
+		if got := p.Shares[0].Answered == now; got != c.granted {
+			t.Errorf("%s: promise recorded: got %t, want %t", c.name, got, c.granted)
 		}
 	}
 }
@@ -48,19 +56,25 @@ func TestUnresponsivePeerGetsNoLease(t *testing.T) {
 		unhealthy bool  // the leader's previous ping reported a suspension
 		promised  bool
 	}{
-		"the leader responds":                   {1990, false, true},
-		"the leader has missed two pings":       {1959, false, false},
-		"the leader was silent while suspended": {1000, true, true},
+		"the leader responds":                   {answered: 1990, promised: true},
+		"the leader has missed two pings":       {answered: 1959},
+		"the leader was silent while suspended": {answered: 1000, unhealthy: true, promised: true},
 	} {
 		p := sessionAt(1, inSync, 1000*ms)
 		p.LastHeard = c.answered * ms
-		ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: 1980 * ms, Lease: 100 * ms, Claims: []Claim{{0, 1}},
+		ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: 1980 * ms, Lease: 100 * ms, Claims: claimsIn(1),
 			Unhealthy: c.unhealthy, Now: 1980 * ms}
 		p, _ = stepAll(p, ping)
-		ping.At, ping.Now, ping.Unhealthy = 2000*ms, 2000*ms, false
+		ping.At, ping.Now = 2000*ms, 2000*ms
+		ping.Unhealthy = false
 		_, out := stepAll(p, ping)
-		if n, pong := countEffects(out, SendPong); n != 1 || len(pong.Claims) > 0 != c.promised || pong.Unanswered == c.promised {
-			t.Errorf("%s: got %d pongs, the last %+v; want one, with a lease granted: %v", name, n, pong, c.promised)
+
+		pong := wantEffects(t, name, out, SendPong, 1)
+		if got := len(pong.Claims) > 0; got != c.promised {
+			t.Errorf("%s: lease granted: got %t, want %t", name, got, c.promised)
+		}
+		if want := !c.promised; pong.Unanswered != want {
+			t.Errorf("%s: got Unanswered = %t, want %t", name, pong.Unanswered, want)
 		}
 	}
 }
@@ -77,7 +91,7 @@ func TestLeaderReportedAsUnresponsiveYields(t *testing.T) {
 		"the backup gets no responses":             {unanswered: true, after: 205},
 	} {
 		p, _ := stepAll(sessionAt(0, inSync, 1000*ms),
-			Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
+			Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: claimsIn(1), Now: 1000 * ms})
 		asked := int64(0)
 		for now := 1005 * ms; now < 1300*ms && asked == 0; now += 5 * ms {
 			events := []Event{{Kind: PongReceived, Store: 7, At: now, Unanswered: c.unanswered, Now: now},
@@ -102,43 +116,60 @@ func TestLeaderReportedAsUnresponsiveYields(t *testing.T) {
 // An isolated node requests no leases but still grants them, reports nobody as unresponsive, and gives its backups time
 // to take over.
 func TestIsolatedNode(t *testing.T) {
-	for _, unheard := range []bool{false, true} {
-		p, _ := stepAll(sessionAt(0, inSync, 1000*ms),
-			Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
-		asked, alone := int64(0), int64(0) // ms from the last pong to the last lease request, and to the first proposal
-		for now := 1005 * ms; now < 1400*ms && alone == 0; now += 5 * ms {
+	const lastPong = 1000 * ms
+
+	for name, c := range map[string]struct {
+		isolated             bool
+		lastRequest, dropped int64 // ms after the last pong
+	}{
+		"another neighbour responds": {lastRequest: 140, dropped: 140},
+		"no neighbour responds":      {isolated: true, lastRequest: 40, dropped: 285},
+	} {
+		p, _ := stepAll(sessionAt(0, inSync, lastPong),
+			Event{Kind: PongReceived, Store: 7, At: lastPong, Claims: claimsIn(1), Now: lastPong})
+
+		var lastRequest, dropped int64
+		for elapsed := int64(5); elapsed < 400 && dropped == 0; elapsed += 5 {
+			now := lastPong + elapsed*ms
 			elsewhere := now
-			if unheard {
-				elsewhere = 1000 * ms
+			if c.isolated {
+				elsewhere = lastPong
 			}
-			ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: now, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: now,
-				Elsewhere: elsewhere}
+			ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: now, Lease: 100 * ms, Claims: claimsIn(1),
+				Now: now, Elsewhere: elsewhere}
 			var out []Effect
 			p, out = stepAll(p, ping, Event{Kind: Ticked, Now: now, Elsewhere: elsewhere})
-			_, pong := countEffects(out, SendPong)
-			if late := now > 1040*ms; alone == 0 && pong.Unanswered != (late && !unheard) {
-				t.Errorf("isolated: %v: %d ms after the last response, got pong %+v, want Unanswered only after 40 ms and if not isolated", unheard, now/ms-1000, pong)
+
+			pong := lastEffect(t, out, SendPong)
+			if want := elapsed > 40 && !c.isolated; pong.Unanswered != want {
+				t.Errorf("%s: after %d ms: got Unanswered = %t, want %t", name, elapsed, pong.Unanswered, want)
 			}
-			if n, sent := countEffects(out, SendPing); n > 0 && len(sent.Claims) > 0 {
-				asked = now/ms - 1000
+			if _, sent := countEffects(out, SendPing); len(sent.Claims) > 0 {
+				lastRequest = elapsed
 			}
-			if n, _ := countEffects(out, Propose); n > 0 {
-				alone = now/ms - 1000
+			if hasEffect(out, Propose) {
+				dropped = elapsed
 			}
 		}
-		if want := [2]int64{140, 140}; !unheard && (asked != want[0] || alone != want[1]) {
-			t.Errorf("another neighbour responds: got lease requests until %d ms and the backup dropped at %d ms, want %v", asked, alone, want)
+
+		if lastRequest != c.lastRequest {
+			t.Errorf("%s: got lease requests for %d ms, want %d ms", name, lastRequest, c.lastRequest)
 		}
-		if want := [2]int64{40, 285}; unheard && (asked != want[0] || alone != want[1]) {
-			t.Errorf("no neighbour responds: got lease requests until %d ms and the backup dropped at %d ms, want %v", asked, alone, want)
+		if dropped != c.dropped {
+			t.Errorf("%s: got the backup dropped after %d ms, want %d ms", name, dropped, c.dropped)
 		}
 	}
 }
 
 func TestLongerPreviousGraceIsWaitedOut(t *testing.T) {
-	for _, c := range [][3]int64{{0, 120, 0}, {120, 120, 0}, {120, 1200, 0}, {1200, 120, 1200}} {
-		if got := WaitOut(c[0], c[1]); got != c[2] {
-			t.Errorf("WaitOut(%d, %d) = %d, want %d", c[0], c[1], got, c[2])
+	for name, c := range map[string]struct{ former, grace, want int64 }{
+		"the first process": {former: 0, grace: 120 * ms},
+		"unchanged":         {former: 120 * ms, grace: 120 * ms},
+		"lengthened":        {former: 120 * ms, grace: 1200 * ms},
+		"shortened":         {former: 1200 * ms, grace: 120 * ms, want: 1200 * ms},
+	} {
+		if got := WaitOut(c.former, c.grace); got != c.want {
+			t.Errorf("%s: got a wait of %d ns, want %d ns", name, got, c.want)
 		}
 	}
 }

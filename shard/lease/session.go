@@ -37,9 +37,11 @@ type Session struct {
 	Disk       shard.DiskState
 	Unreadable int64 // time at which file reads became too slow; 0 while they are fast enough
 	Held       int64 // time at which a replica loop became blocked; 0 while none is blocked
-	Unhealthy  bool  // the node is suspended: its disk is slow or a replica loop hangs (rules R12, R26)
-	TurnedAt   int64 // when Unhealthy last changed
-	Unheard    bool  // this node assumes that it is isolated, because no neighbour responds (rule R3)
+	Isolated   bool  // no neighbour responds, so the fault is probably this node's (rule R3)
+
+	// Suspended is set while this node's disk is slow or a replica loop hangs (rules R12, R26).
+	Suspended           bool
+	SuspensionChangedAt int64
 
 	// Whether Raft can decide proposals, which it cannot without a majority of the nodes (rule R60).
 	LeaderlessAt int64 // when this node lost contact with a Raft leader; 0 while it knows one
@@ -50,11 +52,11 @@ type Session struct {
 	PeerStart       int64  // Session.Start of the peer's process; never decreases for one store
 	Pinged          int64  // when the peer's last ping arrived
 	PeerAt          int64  // when the peer sent its newest ping, on the peer's clock
-	PeerThere       bool   // the peer's pings are arriving
-	PeerSince       int64  // when PeerThere became true; 0 while it is false
+	PeerPresent     bool   // the peer's pings are arriving
+	PeerSince       int64  // when PeerPresent became true; 0 while it is false
 	PeerLeaves      bool   // the peer is about to stop
-	PeerUnhealthy   bool   // the peer has suspended itself (see Unhealthy)
-	PeerUnhealthyAt int64  // when the peer last reported that it is suspended
+	PeerSuspended   bool   // the peer has suspended itself
+	PeerSuspendedAt int64  // when the peer last reported that it is suspended
 	PeerStalled     bool   // the peer reports that its disk writes are stalled (rule R29)
 	PeerStalledAt   int64  // when the peer last reported a stalled disk
 	Uncovered       int64  // the peer's lease time if it is too long for this node's grace period, else 0 (rule R25)
@@ -97,8 +99,8 @@ type Share struct {
 
 	// The view change that this node has proposed, if any. The proposal is for the next epoch, and stays open until a
 	// later view is learned (rule R6).
-	Proposed shard.View // the proposed view; its Epoch is 0 if no proposal is open
-	AskedAt  int64      // when the proposal was last sent; 0 makes it due immediately
+	Proposed       shard.View // the proposed view; its Epoch is 0 if no proposal is open
+	ProposalSentAt int64      // when the proposal was last sent; 0 makes it due immediately
 
 	// This node's copy of the shard.
 	Last       shard.Position // where the replica's log ended when this process started
@@ -175,9 +177,20 @@ func New(c Config, now int64) Session {
 	return p
 }
 
+// shareOf returns a session's state for a shard, or nil if the session does not hold that shard.
+func shareOf(p *Session, id int) *Share {
+	for i := range p.Shares {
+		if p.Shares[i].Shard == id {
+			return &p.Shares[i]
+		}
+	}
+
+	return nil
+}
+
 // AnsweredAt returns the latest time at which the peer counts as responsive. That is the send time of this node's
 // latest ping that got a pong. If the peer has reported since then that it is suspended, it is the time of that report,
 // because a suspended peer need not respond to pings.
 func AnsweredAt(p *Session) int64 {
-	return max(p.LastHeard, p.PeerUnhealthyAt)
+	return max(p.LastHeard, p.PeerSuspendedAt)
 }

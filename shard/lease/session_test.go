@@ -7,50 +7,6 @@ import (
 	"tandem/shard"
 )
 
-const ms = int64(1000 * 1000)
-
-var (
-	inSync = shard.View{Epoch: 1, Leader: 0, Backup: 1, InSync: true}
-	alone  = shard.View{Epoch: 2, Leader: 0, Backup: 1}
-)
-
-// sessionAt returns the session of node self (0 or 1) with the other node, for shard 0 of a three-node cluster. The
-// process started at 0 and learns the view v at now.
-func sessionAt(self int, v shard.View, now int64) Session {
-	p := New(Config{Nodes: 3, Self: self, Peer: 1 - self, Shards: []int{0}, Number: 2,
-		Timing: DefaultTiming()}, 0)
-	p, _ = Step(p, &Event{Kind: Ticked, Now: now}, nil)
-	p, _ = Step(p, &Event{Kind: ViewsLearnt, Now: now, Store: 7, Views: []shard.View{{Epoch: v.Epoch - 1}, {}, {}}}, nil)
-	p, _ = Step(p, &Event{Kind: ViewsLearnt, Now: now, Store: 7, Views: []shard.View{v, {}, {}}}, nil)
-	p.Shares[0].Restarted = false
-	return p
-}
-
-func stepAll(p Session, events ...Event) (Session, []Effect) {
-	var out []Effect
-	for i := range events {
-		p, out = Step(p, &events[i], out)
-	}
-	return p, out
-}
-
-// ticksOf returns a tick every 5 ms, as a running process receives them.
-func ticksOf(from, to int64) (list []Event) {
-	for now := from; now <= to; now += 5 * ms {
-		list = append(list, Event{Kind: Ticked, Now: now})
-	}
-	return list
-}
-
-func countEffects(effects []Effect, kind EffectKind) (n int, last Effect) {
-	for _, fx := range effects {
-		if fx.Kind == kind {
-			n, last = n+1, fx
-		}
-	}
-	return n, last
-}
-
 // A stopping node's goodbye is a ping with the next start number. The node neither grants nor requests leases
 // afterwards, and the peer's promises to it end immediately.
 func TestGoodbyeFreesThePeer(t *testing.T) {
@@ -60,41 +16,43 @@ func TestGoodbyeFreesThePeer(t *testing.T) {
 		t.Fatalf("got %+v, want a goodbye ping with the next start number", out)
 	}
 	_, out = stepAll(leaver, append(ticksOf(1005*ms, 1300*ms),
-		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1300 * ms})...)
+		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: claimsIn(1), Now: 1300 * ms})...)
 	if len(out) != 0 {
 		t.Errorf("after the goodbye: got %+v, want no effects", out)
 	}
 	stayer, _ := stepAll(sessionAt(0, inSync, 1000*ms),
-		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
+		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: claimsIn(1), Now: 1000 * ms})
 	_, out = stepAll(stayer,
 		Event{Kind: PingReceived, Store: 7, Start: bye.Start, At: 2, Lease: bye.Lease, Now: 1001 * ms},
 		Event{Kind: ViewsLearnt, Store: 7, Now: 1002 * ms, Views: []shard.View{alone, {}, {}}})
-	if n, told := countEffects(out, TellView); n != 1 || told.FreeFrom > 1002*ms {
-		t.Errorf("the remaining leader may serve alone from %d ns, want 1002 ms at the latest; effects: %+v", told.FreeFrom, out)
+	if told := wantEffects(t, "on learning the view", out, TellView, 1); told.FreeFrom > 1002*ms {
+		t.Errorf("the remaining leader may serve alone from %d ns, want 1002 ms at the latest", told.FreeFrom)
 	}
 }
 
 // A backup takes over as soon as its leader reports a restart (rule R9).
 func TestBackupOfARestartedLeader(t *testing.T) {
 	p, _ := stepAll(sessionAt(1, inSync, 1000*ms),
-		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1000 * ms})
+		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: claimsIn(1), Now: 1000 * ms})
 	_, out := stepAll(p,
-		Event{Kind: PingReceived, Store: 7, Start: 2, At: 2, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1001 * ms},
+		Event{Kind: PingReceived, Store: 7, Start: 2, At: 2, Lease: 100 * ms, Claims: claimsIn(1), Now: 1001 * ms},
 		Event{Kind: Ticked, Now: 1002 * ms})
-	_, pong := countEffects(out, SendPong)
-	n, asked := countEffects(out, Propose)
-	if len(pong.Claims) != 0 || n != 1 || asked.Proposals[0].View != (shard.View{Epoch: 2, Leader: 1, Backup: 0,
-		InSync: false}) {
-		t.Errorf("got %+v, want no lease granted and one proposal that node 1 leads alone", out)
+
+	if pong := lastEffect(t, out, SendPong); len(pong.Claims) != 0 {
+		t.Errorf("got the leases %v, want none", pong.Claims)
+	}
+	proposed := wantEffects(t, "after the restart", out, Propose, 1).Proposals[0].View
+	if want := (shard.View{Epoch: 2, Leader: 1, Backup: 0}); proposed != want {
+		t.Errorf("got a proposal of %+v, want %+v", proposed, want)
 	}
 }
 
 func TestSlowHandoverIsCancelled(t *testing.T) {
 	p := sessionAt(0, inSync, 1000*ms)
-	p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1001 * ms},
+	p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: claimsIn(1), Now: 1001 * ms},
 		Event{Kind: LeaveAsked, Now: 1002 * ms})
 	p, out := stepAll(p, Event{Kind: Ticked, Now: 1005 * ms})
-	if n, told := countEffects(out, TellDrain); n != 1 || told.Until == 0 {
+	if told := wantEffects(t, "on leaving", out, TellDrain, 1); told.Until == 0 {
 		t.Fatalf("got %+v, want one TellDrain effect that starts the handover", out)
 	}
 	p, out = stepAll(p, ticksOf(1010*ms, 1055*ms)...)
@@ -102,7 +60,7 @@ func TestSlowHandoverIsCancelled(t *testing.T) {
 		t.Errorf("before DrainFor has passed: got %+v, want the handover to continue", out)
 	}
 	p, out = stepAll(p, Event{Kind: Ticked, Now: 1060 * ms})
-	if n, told := countEffects(out, TellDrain); n != 1 || told.Until != 0 {
+	if told := wantEffects(t, "after DrainFor", out, TellDrain, 1); told.Until != 0 {
 		t.Errorf("after DrainFor has passed: got %+v, want the handover cancelled", out)
 	}
 	_, out = stepAll(p, Event{Kind: NoticeGiven, Notice: shard.Drained, Epoch: 1, Now: 1061 * ms})
@@ -117,8 +75,9 @@ func TestHandoverIsNotReversed(t *testing.T) {
 	handed := shard.View{Epoch: 2, Leader: 1, Backup: 0, InSync: true}
 	for _, leaves := range []bool{false, true} {
 		p, _ := stepAll(sessionAt(0, inSync, 1000*ms), ticksOf(1005*ms, 1040*ms)...)
-		p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: 1040 * ms, Claims: []Claim{{0, 1}}, Now: 1041 * ms})
-		p.LastTick, p.Shares[0].Unverified = 1499*ms, false
+		p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: 1040 * ms, Claims: claimsIn(1), Now: 1041 * ms})
+		p.LastTick = 1499 * ms
+		p.Shares[0].Unverified = false
 		learnt := []Event{{Kind: ViewsLearnt, Store: 7, Now: 1500 * ms, Views: []shard.View{handed, {}, {}}}}
 		if leaves {
 			learnt = append(learnt, Event{Kind: LeaveAsked, Now: 1500 * ms})
@@ -152,7 +111,7 @@ func TestLeavingLeaderWithoutBackup(t *testing.T) {
 // drops a silent backup after the normal timeout.
 func TestPauseDoesNotTimeOutTheBackup(t *testing.T) {
 	p := sessionAt(0, inSync, 1000*ms)
-	p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1001 * ms},
+	p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: claimsIn(1), Now: 1001 * ms},
 		Event{Kind: Ticked, Now: 1001 * ms})
 	paused, out := stepAll(p, Event{Kind: Ticked, Now: 1120 * ms})
 	if n, _ := countEffects(out, Propose); n != 0 {
@@ -171,7 +130,7 @@ func TestPauseDoesNotTimeOutTheBackup(t *testing.T) {
 // A backup that resumes after a pause waits briefly for its leader's pings, and takes over if none arrive.
 func TestBackupAfterAPause(t *testing.T) {
 	ping := func(now int64) Event {
-		return Event{Kind: PingReceived, Store: 7, Start: 1, At: now, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: now}
+		return Event{Kind: PingReceived, Store: 7, Start: 1, At: now, Lease: 100 * ms, Claims: claimsIn(1), Now: now}
 	}
 	wake := []Event{ping(1000 * ms), {Kind: Ticked, Now: 1001 * ms}, {Kind: Ticked, Now: 1200 * ms},
 		{Kind: Ticked, Now: 1205 * ms}}
@@ -200,9 +159,11 @@ func TestBackupAfterAPause(t *testing.T) {
 func TestCorruptBackupProposesAnEpoch(t *testing.T) {
 	_, out := stepAll(sessionAt(1, alone, 1000*ms), Event{Kind: NoticeGiven, Notice: shard.CopyDamaged, Epoch: 2,
 		Now: 1000 * ms}, Event{Kind: Ticked, Now: 1001 * ms}, Event{Kind: Ticked, Now: 1002 * ms})
-	if n, asked := countEffects(out, Propose); n != 1 || asked.Proposals[0] != (shard.Proposal{Shard: 0, Epoch: 2,
-		View: shard.View{Epoch: 3, Leader: 0, Backup: 1, InSync: false}}) {
-		t.Errorf("got %+v, want one proposal for epoch 3 with unchanged roles", out)
+
+	got := wantEffects(t, "after two ticks", out, Propose, 1).Proposals[0]
+	want := shard.Proposal{Shard: 0, Epoch: 2, View: shard.View{Epoch: 3, Leader: 0, Backup: 1}}
+	if got != want {
+		t.Errorf("got the proposal %+v, want %+v", got, want)
 	}
 }
 
@@ -212,8 +173,8 @@ func TestStartCountsAsAPromise(t *testing.T) {
 	p := New(Config{Nodes: 3, Self: 1, Peer: 0, Shards: []int{0}, Number: 2,
 		Timing: DefaultTiming()}, 500*ms)
 	p, out := stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Now: 510 * ms, Views: []shard.View{inSync, {}, {}}})
-	if n, told := countEffects(out, TellView); n != 1 || told.FreeFrom != 620*ms {
-		t.Errorf("got %+v, want one TellView effect with FreeFrom at 620 ms", out)
+	if told := wantEffects(t, "on learning the view", out, TellView, 1); told.FreeFrom != 620*ms {
+		t.Errorf("got FreeFrom = %d ns, want 620 ms, a grace period after the start", told.FreeFrom)
 	}
 	p, out = stepAll(p, ticksOf(515*ms, 630*ms)...)
 	if n, _ := countEffects(out, Propose); n != 0 {
@@ -240,7 +201,7 @@ func TestLateViewsGiveTheLeaderTime(t *testing.T) {
 		}
 		if now >= 920*ms && now%(10*ms) == 0 {
 			p, _ = stepAll(p, Event{Kind: PingReceived, Store: 7, Start: 4, At: now, Lease: 100 * ms,
-				LastEntries: []LastEntry{{0, 1, shard.Position{Epoch: 1, LSN: 10}}}, Now: now})
+				LastEntries: report(1, shard.Position{Epoch: 1, LSN: 10}), Now: now})
 		}
 	}
 }
@@ -248,12 +209,16 @@ func TestLateViewsGiveTheLeaderTime(t *testing.T) {
 // Pings and pongs from another store are ignored (rule R13).
 func TestAnotherStoreIsIgnored(t *testing.T) {
 	for _, e := range []Event{
-		{Kind: PingReceived, Store: 8, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, 1}}, Now: 1001 * ms},
-		{Kind: PongReceived, Store: 8, At: 1000 * ms, Claims: []Claim{{0, 1}}, Now: 1001 * ms},
+		{Kind: PingReceived, Store: 8, Start: 1, At: 1, Lease: 100 * ms, Claims: claimsIn(1), Now: 1001 * ms},
+		{Kind: PongReceived, Store: 8, At: 1000 * ms, Claims: claimsIn(1), Now: 1001 * ms},
 	} {
 		p, _ := stepAll(sessionAt(0, inSync, 1000*ms), Event{Kind: Ticked, Now: 1000 * ms})
-		if next, out := stepAll(p, e); len(out) != 0 || next.LastHeard != p.LastHeard {
-			t.Errorf("event %+v from another store: got effects %+v, want it ignored", e, out)
+		next, out := stepAll(p, e)
+		if len(out) != 0 {
+			t.Errorf("event %+v from another store: got effects %+v, want none", e, out)
+		}
+		if next.LastHeard != p.LastHeard {
+			t.Errorf("event %+v from another store: got LastHeard = %d, want %d", e, next.LastHeard, p.LastHeard)
 		}
 	}
 }
@@ -261,27 +226,38 @@ func TestAnotherStoreIsIgnored(t *testing.T) {
 // A suspended node reports its state, and neither requests nor grants leases. Two suspended nodes, as on a shared disk,
 // continue normally, since neither could take over (rule R12).
 func TestUnhealthyNodesTogether(t *testing.T) {
-	ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: 1000 * ms, Lease: 100 * ms, Claims: []Claim{{0, 1}},
+	wantPing := func(when string, ping Effect, suspended bool, requests int) {
+		t.Helper()
+		if ping.Unhealthy != suspended {
+			t.Errorf("%s: the ping reports a suspension: got %t, want %t", when, ping.Unhealthy, suspended)
+		}
+		if len(ping.Claims) != requests {
+			t.Errorf("%s: got %d lease requests, want %d", when, len(ping.Claims), requests)
+		}
+	}
+
+	ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: 1000 * ms, Lease: 100 * ms, Claims: claimsIn(1),
 		Now: 1000 * ms}
 	p, out := stepAll(sessionAt(0, inSync, 1000*ms), Event{Kind: DiskChanged, Disk: shard.DiskSlow, Now: 1000 * ms}, ping)
-	if n, fx := countEffects(out, SendPing); n != 1 || !fx.Unhealthy || len(fx.Claims) > 0 {
-		t.Fatalf("on suspension: got %+v, want one ping that reports it and requests no lease", out)
-	}
+	wantPing("on suspension", wantEffects(t, "on suspension", out, SendPing, 1), true, 0)
 	if n, _ := countEffects(out, SendPong); n != 0 {
 		t.Fatalf("suspended, with a healthy peer: got %+v, want no pong", out)
 	}
-	ping.Unhealthy, ping.At, ping.Now = true, 1010*ms, 1010*ms
+
+	ping.Unhealthy = true
+	ping.At, ping.Now = 1010*ms, 1010*ms
 	p, out = stepAll(p, ping, Event{Kind: NoticeGiven, Notice: shard.BackupTimedOut, Epoch: 1, Now: 1010 * ms},
 		Event{Kind: Ticked, Now: 1020 * ms})
-	_, pong := countEffects(out, SendPong)
-	_, asks := countEffects(out, SendPing)
-	if len(pong.Claims) != 1 || len(asks.Claims) != 1 || !asks.Unhealthy {
-		t.Errorf("both nodes suspended: got %+v, want one lease granted and one requested", out)
+	wantPing("both nodes suspended", lastEffect(t, out, SendPing), true, 1)
+	if pong := lastEffect(t, out, SendPong); len(pong.Claims) != 1 {
+		t.Errorf("both nodes suspended: got the leases %v, want one", pong.Claims)
 	}
 	if n, _ := countEffects(out, Propose); n != 0 {
 		t.Errorf("both nodes suspended: got %+v, want no proposal to drop the backup", out)
 	}
-	ping.Unhealthy, ping.At, ping.Now = false, 1015*ms, 1025*ms // At must increase, or the ping's status is ignored
+
+	ping.Unhealthy = false
+	ping.At, ping.Now = 1015*ms, 1025*ms // At must increase, or the ping's status is ignored
 	p, out = stepAll(p, ping)
 	if n, _ := countEffects(out, SendPong); n != 0 {
 		t.Errorf("after the peer recovered: got %+v, want no pong", out)
@@ -290,20 +266,20 @@ func TestUnhealthyNodesTogether(t *testing.T) {
 	if n, _ := countEffects(out, Propose); n != 0 {
 		t.Errorf("right after this node's own suspension: got %+v, want no proposal", out)
 	}
-	if n, fx := countEffects(out, SendPing); n == 0 || fx.Unhealthy || len(fx.Claims) != 1 {
-		t.Errorf("after recovery: got %+v, want a healthy ping that requests a lease", out)
-	}
+	wantPing("after recovery", lastEffect(t, out, SendPing), false, 1)
 }
 
 // A peer that is about to stop gets no shard, even if this node is leaving too or the peer is the preferred leader.
 func TestNoHandoverToALeavingPeer(t *testing.T) {
 	led := shard.View{Epoch: 2, Leader: 1, Backup: 0, InSync: true} // node 0 is the preferred leader
 	for name, c := range map[string]struct{ leaves, peerLeaves, handed bool }{
-		"the peer is preferred": {false, false, true}, "the peer leaves": {false, true, false},
-		"this node leaves": {true, false, true}, "both leave": {true, true, false},
+		"the peer is preferred": {handed: true},
+		"the peer leaves":       {peerLeaves: true},
+		"this node leaves":      {leaves: true, handed: true},
+		"both leave":            {leaves: true, peerLeaves: true},
 	} {
 		p := sessionAt(1, led, 1000*ms)
-		pong := Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 2}}, Now: 1000 * ms}
+		pong := Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: claimsIn(2), Now: 1000 * ms}
 		ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: 1000 * ms, Lease: 100 * ms, Leaving: c.peerLeaves,
 			Now: 1000 * ms}
 		p, _ = stepAll(p, pong, ping)
@@ -323,7 +299,7 @@ func TestNoHandoverToASuspendedPeer(t *testing.T) {
 	led := shard.View{Epoch: 2, Leader: 1, Backup: 0, InSync: true} // node 0 is the preferred leader
 	for _, suspended := range []bool{false, true} {
 		p := sessionAt(1, led, 1000*ms)
-		pong := Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: []Claim{{0, 2}}, Now: 1000 * ms}
+		pong := Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: claimsIn(2), Now: 1000 * ms}
 		ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: 1000 * ms, Lease: 100 * ms, Unhealthy: suspended,
 			Now: 1000 * ms}
 		p, _ = stepAll(p, pong, ping)
@@ -339,12 +315,14 @@ func TestNoHandoverToASuspendedPeer(t *testing.T) {
 // A node that has taken over the shards of the previous node in the ring spreads the load: after a delay, it hands half
 // of its own shards to the next node.
 func TestLoadOfALostNodeIsShared(t *testing.T) {
-	own, lost := shard.View{Epoch: 1, Leader: 1, Backup: 2, InSync: true}, shard.View{Epoch: 2, Leader: 1, Backup: 0}
+	own := shard.View{Epoch: 1, Leader: 1, Backup: 2, InSync: true}
+	lost := shard.View{Epoch: 2, Leader: 1, Backup: 0}
 	views := []shard.View{inSync, own, {}, inSync, own, {}}
+	claims := []Claim{{Shard: 1, Epoch: 1}, {Shard: 4, Epoch: 1}}
 	p := New(Config{Nodes: 3, Self: 1, Peer: 2, Shards: []int{1, 4}, Number: 1, Timing: DefaultTiming()}, 0)
 	p, _ = stepAll(p, Event{Kind: ViewsLearnt, Store: 7, Views: views, Now: ms},
-		Event{Kind: PongReceived, Store: 7, At: ms, Claims: []Claim{{1, 1}, {4, 1}}, Now: ms},
-		Event{Kind: PingReceived, Store: 7, Start: 1, At: ms, Lease: 100 * ms, Claims: []Claim{{1, 1}, {4, 1}}, Now: ms})
+		Event{Kind: PongReceived, Store: 7, At: ms, Claims: claims, Now: ms},
+		Event{Kind: PingReceived, Store: 7, Start: 1, At: ms, Lease: 100 * ms, Claims: claims, Now: ms})
 	p.Timing.Silent = 1 << 40 // disable timeouts
 	p, out := stepAll(p, ticksOf(5*ms, 3000*ms)...)
 	if n, _ := countEffects(out, TellDrain); n > 0 {
@@ -357,29 +335,44 @@ func TestLoadOfALostNodeIsShared(t *testing.T) {
 		t.Errorf("got %d handovers within a second of the takeover, want none", n)
 	}
 	_, out = stepAll(p, ticksOf(4000*ms, 4050*ms)...)
-	if n, fx := countEffects(out, TellDrain); n != 1 || fx.Shard != 4 {
-		t.Errorf("got %d handovers, the last of shard %d; want only one, of shard 4", n, fx.Shard)
+	if fx := wantEffects(t, "a second after the takeover", out, TellDrain, 1); fx.Shard != 4 {
+		t.Errorf("got a handover of shard %d, want shard 4", fx.Shard)
 	}
 }
 
 // A session forgets the peer's status when the peer's store is replaced. It also forgets that the peer is leaving when
 // the connection breaks, so that this node can hand shards to the peer's next process.
 func TestStalePeerStatusIsForgotten(t *testing.T) {
+	type status struct {
+		leaves, suspended                bool
+		start, sentAt, pinged, uncovered int64
+	}
+	statusOf := func(p Session) status {
+		return status{leaves: p.PeerLeaves, suspended: p.PeerSuspended, start: p.PeerStart, sentAt: p.PeerAt,
+			pinged: p.Pinged, uncovered: p.Uncovered}
+	}
 	said := Event{Kind: PingReceived, Store: 7, Start: 9, At: 5000 * ms, Lease: 1 << 40, Unhealthy: true, Leaving: true,
 		Now: 1000 * ms}
+
 	p, _ := stepAll(sessionAt(0, inSync, 1000*ms), said)
-	if !p.PeerLeaves || !p.PeerUnhealthy || p.PeerStart != 9 || p.Uncovered == 0 {
-		t.Fatalf("got session %+v, want the status from the peer's ping recorded", p)
+	want := status{leaves: true, suspended: true, start: 9, sentAt: said.At, pinged: said.Now, uncovered: said.Lease}
+	if got := statusOf(p); got != want {
+		t.Fatalf("after the ping: got %+v, want %+v", got, want)
 	}
-	other, _ := stepAll(p, Event{Kind: ViewsLearnt, Store: 8, Now: 1001 * ms, Views: []shard.View{inSync, {}, {}}})
-	if other.PeerLeaves || other.PeerUnhealthy || other.PeerStart != 0 || other.PeerAt != 0 || other.Pinged != 0 ||
-		other.Uncovered != 0 {
-		t.Errorf("after the peer's store was replaced: got %+v, want the peer's status reset", other)
+
+	p, _ = stepAll(p, Event{Kind: ViewsLearnt, Store: 8, Now: 1001 * ms, Views: []shard.View{inSync, {}, {}}})
+	if got := statusOf(p); got != (status{}) {
+		t.Errorf("after the peer's store was replaced: got %+v, want it reset", got)
 	}
+
 	p, _ = stepAll(sessionAt(0, inSync, 1000*ms), said, Event{Kind: LinkBroken, Now: 1002 * ms})
-	if p.PeerLeaves || p.PeerStart != 9 {
-		t.Errorf("after the connection broke: got %+v, want PeerLeaves reset and PeerStart kept", p)
+	if p.PeerLeaves {
+		t.Error("after the connection broke: got PeerLeaves set, want it reset")
 	}
+	if p.PeerStart != said.Start {
+		t.Errorf("after the connection broke: got PeerStart = %d, want %d", p.PeerStart, said.Start)
+	}
+
 	said.At, said.Now = 5001*ms, 1003*ms
 	if p, _ = stepAll(p, said); !p.PeerLeaves {
 		t.Error("a repeated report that the peer is leaving was ignored")
@@ -394,7 +387,7 @@ func TestADrainGetsLongerAfterEachOverrun(t *testing.T) {
 	var limits []int64
 	for now := 1000 * ms; len(limits) < 5; now += 5 * ms {
 		var out []Effect
-		p, out = stepAll(p, Event{Kind: PongReceived, Store: 7, At: now, Claims: []Claim{{0, 1}}, Now: now},
+		p, out = stepAll(p, Event{Kind: PongReceived, Store: 7, At: now, Claims: claimsIn(1), Now: now},
 			Event{Kind: Ticked, Now: now})
 		if _, told := countEffects(out, TellDrain); told.Until > 0 {
 			limits = append(limits, (told.Until-now)/ms)
@@ -427,7 +420,7 @@ func TestARestartedLeaderWaitsForABackupThatStartsLate(t *testing.T) {
 func TestLeasesAreOnlyForTheCurrentEpoch(t *testing.T) {
 	for epoch, want := range map[uint64]int{1: 1, 2: 0} {
 		_, out := stepAll(sessionAt(0, inSync, 1000*ms), Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Now: 1000 * ms},
-			Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: []Claim{{0, epoch}}, Now: 1001 * ms})
+			Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: claimsIn(epoch), Now: 1001 * ms})
 		if _, pong := countEffects(out, SendPong); len(pong.Claims) != want {
 			t.Errorf("a claim for epoch %d got the leases %v, want %d", epoch, pong.Claims, want)
 		}

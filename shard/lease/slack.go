@@ -1,16 +1,20 @@
 package lease
 
-import "tandem/shard"
+import (
+	"time"
 
-// Slack is the extra time that a session adds to its timeouts while pings are slow (rule R30). Durations are in ns.
+	"tandem/shard"
+)
+
+// Slack is the extra time that a session adds to its timeouts while pings are slow (rule R30).
 const (
-	idleRoundTrip = 5 * 1000 * 1000    // round trips up to this long add no slack
-	slackFactor   = 6                  // slack = slackFactor * (round trip - idleRoundTrip)
-	briefSlack    = 30 * 1000 * 1000   // max slack without sustained load; more would delay takeovers too much
-	maxSlack      = 1000 * 1000 * 1000 // max slack under sustained load
-	maxStall      = 3 * maxSlack       // a longer silence is an outage even under sustained load
-	slackDecay    = 50                 // the slack shrinks by 1 ns for every slackDecay ns that pass
-	calmDecay     = 10                 // replaces slackDecay beyond briefSlack once the load has ended
+	idleRoundTrip = int64(5 * time.Millisecond)  // round trips up to this long add no slack
+	slackFactor   = 6                            // slack = slackFactor * (round trip - idleRoundTrip)
+	briefSlack    = int64(30 * time.Millisecond) // max slack without sustained load; more would delay takeovers
+	maxSlack      = int64(time.Second)           // max slack under sustained load
+	maxStall      = 3 * maxSlack                 // a longer silence is an outage even under sustained load
+	slackDecay    = 50                           // the slack shrinks by 1 ns for every slackDecay ns that pass
+	calmDecay     = 10                           // replaces slackDecay beyond briefSlack once the load has ended
 )
 
 // The load counts as sustained when at least the fraction sustainedLoad of the recent ping round trips exceeded
@@ -109,7 +113,7 @@ func patience(p *Session) int64 { return max(0, p.Slack-briefSlack) }
 // ignores an absent peer, whose session cannot notice that the load has ended.
 func Patience(sessions Sessions) (longest int64) {
 	for _, p := range sessions {
-		if p != nil && p.PeerThere {
+		if p != nil && p.PeerPresent {
 			longest = max(longest, patience(p))
 		}
 	}

@@ -6,7 +6,7 @@ import "testing"
 func loaded(slack int64, slowShare float64) Session {
 	p := sessionAt(0, inSync, 1000*ms)
 	p.Slack, p.Load = slack, Load{SlowShare: slowShare, SampledAt: 1000 * ms}
-	p.LastTick, p.Pinged, p.PeerThere = 1000*ms, 1000*ms, true
+	p.LastTick, p.Pinged, p.PeerPresent = 1000*ms, 1000*ms, true
 
 	return p
 }
@@ -43,7 +43,7 @@ func TestPatienceEndsSoonAfterTheLoad(t *testing.T) {
 func TestAReturningPeerGetsThePatienceOfThePresentOnes(t *testing.T) {
 	for present, want := range map[bool]int64{true: maxSlack, false: 0} {
 		returning, other := loaded(0, 0), loaded(maxSlack, 0.5)
-		other.Peer, other.PeerThere = 2, present
+		other.Peer, other.PeerPresent = 2, present
 
 		pong := Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Now: 1001 * ms}
 		Describe(Sessions{nil, &returning, &other}, 1, &pong)

@@ -1,15 +1,19 @@
 package lease
 
-import "tandem/shard"
+import (
+	"time"
+
+	"tandem/shard"
+)
 
 // A hypervisor can stop a guest's clock, which lets a lease outlast its grant. The guest cannot prevent that, but finds
 // out afterwards: all other boot-time clocks have leapt ahead of its own.
 
 const (
-	// minLeap is the default grace period's margin over the lease, in ns. A shorter standstill is harmless.
-	minLeap = int64(20e6)
-	// leapWindow is how long a node may take to reach a second peer after a standstill, in ns.
-	leapWindow = int64(10e9)
+	// minLeap is the default grace period's margin over the lease. A shorter standstill is harmless.
+	minLeap = int64(20 * time.Millisecond)
+	// leapWindow is how long a node may take to reach a second peer after a standstill.
+	leapWindow = int64(10 * time.Second)
 )
 
 // Leap says that a peer's clock was found at the local time At to have gained By ns.

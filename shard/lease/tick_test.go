@@ -6,48 +6,67 @@ import (
 	"tandem/shard"
 )
 
-// An idle session ticks and pings at multiples of the ping interval, however late the previous tick was. It ticks more
-// often when something could become due, and a leader pings more often until its first lease in a view.
+// An idle session ticks and pings at multiples of the ping interval, however late the previous tick was. A leader does
+// both more often until its first lease in a view, and ticks more often once half of its timeout has passed.
 func TestTicksAndPingsAreAligned(t *testing.T) {
 	p := sessionAt(0, inSync, 1000*ms)
-	if TickAfter(&p, 1001*ms) != 4*ms {
-		t.Errorf("a leader without a lease in its view: got the next tick after %d ns, want 4 ms", TickAfter(&p, 1001*ms))
+	if got := TickAfter(&p, 1001*ms); got != 4*ms {
+		t.Errorf("a leader without a lease in its view: got the next tick after %d ns, want 4 ms", got)
 	}
+
 	p.Shares[0].Heard = 1000 * ms
-	for _, c := range []struct{ now, after, pings int64 }{{1000, 20, 0}, {1013, 7, 0}, {1020, 20, 1}, {1029, 11, 0},
-		{1041, 4, 1}, {1045, 5, 0}, {1060, 5, 1}} { // the last pong arrived at 1000 ms
+	for _, c := range []struct {
+		now, next int64
+		pings     int
+	}{
+		{now: 1000 * ms, next: 1020 * ms},
+		{now: 1013 * ms, next: 1020 * ms},
+		{now: 1020 * ms, next: 1040 * ms, pings: 1},
+		{now: 1029 * ms, next: 1040 * ms},
+		{now: 1041 * ms, next: 1045 * ms, pings: 1},
+		{now: 1045 * ms, next: 1050 * ms},
+		{now: 1060 * ms, next: 1065 * ms, pings: 1},
+	} {
 		var out []Effect
-		p, out = stepAll(p, Event{Kind: Ticked, Now: c.now * ms})
-		if n, _ := countEffects(out, SendPing); int64(n) != c.pings || TickAfter(&p, c.now*ms) != c.after*ms {
-			t.Errorf("at %d ms: got %d pings and the next tick after %d ns, want %d and %d ms",
-				c.now, n, TickAfter(&p, c.now*ms), c.pings, c.after)
+		p, out = stepAll(p, Event{Kind: Ticked, Now: c.now})
+		if got, _ := countEffects(out, SendPing); got != c.pings {
+			t.Errorf("at %d ms: got %d pings, want %d", c.now/ms, got, c.pings)
+		}
+		if got := c.now + TickAfter(&p, c.now); got != c.next {
+			t.Errorf("at %d ms: got the next tick at %d ns, want %d ns", c.now/ms, got, c.next)
 		}
 	}
-	pong := Event{Kind: PongReceived, Store: 7, At: 1050 * ms, Claims: []Claim{{0, 1}}, Now: 1051 * ms}
+}
+
+func TestTicksAreFrequentWhenSomethingCouldBecomeDue(t *testing.T) {
+	const (
+		now     = 1051 * ms
+		regular = 1060 * ms // the next multiple of the ping interval
+		early   = 1055 * ms // the next multiple of the short interval
+	)
+	leader := func(v shard.View) Session { return sessionAt(0, v, 1000*ms) }
+	pong := Event{Kind: PongReceived, Store: 7, At: 1050 * ms, Claims: claimsIn(1)}
+	ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: claimsIn(1)}
+	backupFails := Event{Kind: NoticeGiven, Notice: shard.BackupTimedOut, Epoch: 1}
+
 	for name, c := range map[string]struct {
-		self  int
-		view  shard.View
+		p     Session
 		event Event
-		after int64
+		want  int64
 	}{
-		"a leader with a lease":     {0, inSync, pong, 9},
-		"a leader without a backup": {0, alone, Event{Kind: NoticeGiven}, 9},
-		"a backup with a recent grant": {1, inSync, Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms,
-			Claims: []Claim{{0, 1}}}, 9},
-		"a backup with no recent grant": {1, inSync, Event{Kind: RaftElected}, 4},
-		"an open proposal":              {0, inSync, Event{Kind: NoticeGiven, Notice: shard.BackupTimedOut, Epoch: 1}, 4},
-		"a slow disk":                   {0, alone, Event{Kind: DiskChanged, Disk: shard.DiskSlow}, 4},
-		"a leaving node":                {0, alone, Event{Kind: LeaveAsked}, 4},
-		"a broken connection":           {0, inSync, Event{Kind: LinkBroken}, 4},
+		"a leader with a lease":         {p: leader(inSync), event: pong, want: regular},
+		"a leader without a backup":     {p: leader(alone), event: Event{Kind: NoticeGiven}, want: regular},
+		"a backup with a recent grant":  {p: sessionAt(1, inSync, 1000*ms), event: ping, want: regular},
+		"a backup with no recent grant": {p: sessionAt(1, inSync, 980*ms), event: Event{Kind: RaftElected}, want: early},
+		"an open proposal":              {p: leader(inSync), event: backupFails, want: early},
+		"a slow disk":                   {p: leader(alone), event: Event{Kind: DiskChanged, Disk: shard.DiskSlow}, want: early},
+		"a leaving node":                {p: leader(alone), event: Event{Kind: LeaveAsked}, want: early},
+		"a broken connection":           {p: leader(inSync), event: Event{Kind: LinkBroken}, want: early},
 	} {
-		from := 1000 * ms
-		if name == "a backup with no recent grant" {
-			from = 980 * ms
-		}
-		p := sessionAt(c.self, c.view, from)
-		c.event.Now = 1051 * ms
-		if p, _ = stepAll(p, c.event); TickAfter(&p, 1051*ms) != c.after*ms {
-			t.Errorf("%s: got the next tick after %d ns, want %d ms", name, TickAfter(&p, 1051*ms), c.after)
+		c.event.Now = now
+		p, _ := stepAll(c.p, c.event)
+		if got := now + TickAfter(&p, now); got != c.want {
+			t.Errorf("%s: got the next tick at %d ns, want %d ns", name, got, c.want)
 		}
 	}
 }

@@ -16,7 +16,7 @@ func withoutPeer(p *Session, s *Share, now int64) (v shard.View, ok bool) {
 	// Name no witness if the backup is missing writes, because the later writes on a witness could not complete the
 	// backup's log. A backup that responds but has not taken over from a restarted leader may be missing writes too
 	// (rule R24).
-	lacking := s.Lacked.LSN > 0 || s.Restarted && p.PeerThere
+	lacking := s.Lacked.LSN > 0 || s.Restarted && p.PeerPresent
 	if !s.View.InSync || !p.Witnesses || lacking {
 		return v, true
 	}
@@ -26,7 +26,7 @@ func withoutPeer(p *Session, s *Share, now int64) (v shard.View, ok bool) {
 	// the former leader is readmitted, as after any failure of a witness (rule R9).
 	thirds := p.Thirds
 	leaderRestarted := s.LeaderRestarted || s.LeaderLastKnown
-	if thirds == 0 && p.PeerThere && leaderRestarted {
+	if thirds == 0 && p.PeerPresent && leaderRestarted {
 		thirds = p.Others
 	}
 	if thirds&p.ThirdZone != 0 { // rule R92
@@ -54,7 +54,7 @@ func waitedOut(p *Session, since, now int64) bool {
 
 // onWitnessNotice handles a leader's notice about its witness, or about a backup that needs a snapshot.
 func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
-	releasing := s.Proposed.Epoch > 0 && !shard.Witnessed(s.Proposed)
+	releasing := hasProposal(s) && !shard.Witnessed(s.Proposed)
 	if !shard.Witnessed(s.View) || releasing || abstains(p, s) {
 		return out
 	}
@@ -67,8 +67,8 @@ func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
 	// If this node has a slow disk, it may itself be the reason why the witness seems late. A doubtful leader must
 	// wait for the witness, however late it is (rule R102).
 	excused := p.Disk != shard.DiskHealthy || s.Doubtful
-	backupMayReturn := p.PeerThere && e.Now-s.Since <= p.Timing.Silent && s.Heard >= s.Since
-	next := shard.View{Epoch: s.View.Epoch + 1, Leader: p.Self, Backup: p.Peer}
+	backupMayReturn := p.PeerPresent && e.Now-s.Since <= p.Timing.Silent && s.Heard >= s.Since
+	next := shard.View{Leader: p.Self, Backup: p.Peer}
 	cause := NoWitness
 
 	switch {
@@ -79,16 +79,14 @@ func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
 	case e.Notice == shard.WitnessSilent && p.Thirds>>s.View.Witness.Node&1 == 1 && s.Proposed.Epoch == 0:
 		// A witness that responds but grants no lease has sealed this epoch: it accepts no more writes in it. Propose a
 		// new epoch with the same witness (rule R46).
-		s.Proposed = next
-		s.Proposed.Witness = s.View.Witness
-		s.AskedAt = 0
+		next.Witness = s.View.Witness
+		propose(s, next)
 		return out
 	default:
 		return out
 	}
 
-	s.Proposed = next
-	s.AskedAt = 0
+	propose(s, next)
 
 	return append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: cause})
 }
@@ -97,19 +95,20 @@ func onWitnessNotice(p *Session, s *Share, e *Event, out []Effect) []Effect {
 // the backup. The witness seals its suffix, which means that it accepts no more writes (rule R46). The backup fetches
 // that suffix in order to take over (rule R47).
 func watchLeader(p *Session, s *Share, now int64, out []Effect) []Effect {
-	expiry := max(s.Answered, s.Since) + max(p.Timing.Grace, p.Timing.Silent+p.Slack)
-	silent := s.LeaderRestarted || now > max(expiry, p.ResumedAt+p.Timing.Silent/4)
+	expiry := max(s.Answered, s.Since) + max(p.Timing.Grace, peerTimeout(p))
+	silent := s.LeaderRestarted || now > max(expiry, p.ResumedAt+backlogTime(p))
 
 	// A restarted backup may have lost writes, which an empty suffix cannot reveal. A leader that still pings gets time
 	// to learn its view and begin the suffix (rule R24).
 	awaitsLeader := now < s.SuspectUntil && now-p.Pinged <= p.Timing.Grace && !s.LeaderRestarted
+	mayLead := !p.Leaving && !s.Damaged && !hasProposal(s)
 
 	switch {
 	case !silent || s.Sealed:
 	case shard.IsWitness(s.View, p.Self):
 		s.Sealed = true
 		out = append(out, Effect{Kind: TellSeal, Shard: s.Shard, Epoch: s.View.Epoch})
-	case !p.Leaving && !s.Damaged && s.Proposed.Epoch == 0 && !awaitsLeader:
+	case mayLead && !awaitsLeader:
 		out = append(out, Effect{Kind: TellFetch, Shard: s.Shard, Epoch: s.View.Epoch})
 	}
 
@@ -120,82 +119,22 @@ func watchLeader(p *Session, s *Share, now int64, out []Effect) []Effect {
 // the backup. A suspended or isolated leader requests none while the backup is healthy, so that the backup can take
 // over (rule R47).
 func needsWitnessLease(p *Session, s *Share) bool {
-	backupHealthy := p.PeerThere && !p.PeerUnhealthy
-	standsBack := (p.Unhealthy || p.Unheard) && backupHealthy
+	backupHealthy := p.PeerPresent && !p.PeerSuspended
+	standsBack := (p.Suspended || p.Isolated) && backupHealthy
+	leads := s.Known && s.View.Leader == p.Self
+	mayServe := !s.Restarted && !s.Damaged && !hasProposal(s)
 
-	return s.Known && s.View.Leader == p.Self && !s.Restarted && !s.Damaged && s.Proposed.Epoch == 0 && !standsBack
+	return leads && mayServe && !standsBack
 }
 
 // adoptWitnessed records which leases this node needs from the peer in the peer's role as a witness. If one of them is
 // new, the next ping becomes due immediately.
-func adoptWitnessed(p Session, e *Event) Session {
+func adoptWitnessed(p *Session, e *Event) {
 	p.Thirds = e.Thirds
 	p.Others = e.Others
 	if slices.ContainsFunc(e.Witnessed, func(c Claim) bool { return !slices.Contains(p.Witnessed, c) }) {
 		p.WitnessedAt = e.Now
-		p.LastPing = 0
+		pingNow(p)
 	}
 	p.Witnessed = e.Witnessed
-
-	return p
-}
-
-// needThirds marks extra sessions in needed, so that each node pings two others, and has one to name as a witness. A
-// node can have fewer neighbours while replicas are being moved, or while its neighbours are away (rule R50). A node
-// whose neighbours share a zone also pings one in a third (rule R92). All nodes compute the same pairs, so both ends
-// open the session.
-func needThirds(needed *[shard.MaxNodes]bool, own *Session, views []shard.View, t *shard.Topology) {
-	var neighbours [shard.MaxNodes]uint64
-	var away uint64
-	for s, v := range views {
-		neighbours[v.Leader] |= 1 << v.Backup
-		neighbours[v.Backup] |= 1 << v.Leader
-		if learner := shard.LearnerOf(t, s); learner != shard.NoNode {
-			neighbours[learner] |= 1 << v.Leader
-		}
-		if !v.InSync && own.Version >= shard.RecoverySince {
-			away |= 1 << v.Backup
-		}
-	}
-
-	ring := t.Ring
-	if ring == nil {
-		ring = shard.FoundingTopology(shard.Layout{Nodes: own.Nodes}, nil).Ring
-	}
-
-	// A node whose replicas were rebuilt elsewhere may still be dead. So it comes last, and stands for no zone.
-	var healed uint64
-	for _, node := range t.Operation.FormerRing {
-		if t.Operation.Healing && !slices.Contains(t.Ring, node) {
-			ring = append(slices.Clip(ring), node)
-			healed |= 1 << node
-		}
-	}
-
-	for node, mask := range neighbours {
-		for _, third := range ring {
-			if mask == 0 || bits.OnesCount64(mask&^away) >= 2 {
-				break
-			}
-			if third == node || away>>third&1 == 1 || mask>>third&1 == 1 {
-				continue
-			}
-			mask |= 1 << third
-			if node == own.Self || third == own.Self {
-				needed[node+third-own.Self] = true
-			}
-		}
-
-		// The sessions added above do not count here. They open as a zone fails, and so respond too late.
-		for rest := neighbours[node]; rest != 0; rest &= rest - 1 {
-			fit := shard.Outside(t.Zones, node) & shard.Outside(t.Zones, bits.TrailingZeros64(rest)) &^ (away | healed)
-			if fit == 0 || fit&neighbours[node] != 0 {
-				continue
-			}
-			third := (node + bits.TrailingZeros64(bits.RotateLeft64(fit, -node))) % shard.MaxNodes // spreads the load
-			if node == own.Self || third == own.Self {
-				needed[node+third-own.Self] = true
-			}
-		}
-	}
 }

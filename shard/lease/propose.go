@@ -1,0 +1,106 @@
+package lease
+
+import "tandem/shard"
+
+// propose opens a proposal that next should follow a shard's current view, and sets its epoch accordingly. The proposal
+// is sent at the end of the step. From now until it learns a later view, this node neither grants nor requests leases
+// for the shard (rules R3, R6).
+func propose(s *Share, next shard.View) {
+	next.Epoch = s.View.Epoch + 1
+	s.Proposed = next
+	s.ProposalSentAt = 0
+}
+
+// hasProposal reports whether this node has an open proposal for a shard.
+func hasProposal(s *Share) bool { return s.Proposed.Epoch > 0 }
+
+// proposesDrop reports whether this node has an open proposal for a view without an in-sync backup.
+func proposesDrop(s *Share) bool { return s.Proposed.Epoch > 0 && !s.Proposed.InSync }
+
+// dropPeer proposes that this node leads a shard without the peer. It does nothing while the node should still wait for
+// a third node to name as the witness (rule R50), so the caller must try again.
+func dropPeer(p *Session, s *Share, cause Cause, now int64, out []Effect) []Effect {
+	next, ok := withoutPeer(p, s, now)
+	if !ok {
+		return out
+	}
+	propose(s, next)
+
+	return append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: refineCause(p, cause)})
+}
+
+// abstains reports whether this node is too unhealthy to propose a view of a shard. A node with a slow disk could not
+// serve the shard even if its proposal won. A node with a hung replica loop leaves an in-sync shard for the peer to
+// take over (rule R12).
+func abstains(p *Session, s *Share) bool {
+	peerCanLead := s.View.InSync || s.View.Witness.Named > 0
+	return p.Disk == shard.DiskSlow || (p.Suspended && peerCanLead)
+}
+
+// sendProposals sends the open proposals that are due, in one effect. Each is repeated until its outcome is known (rule
+// R6).
+//
+// A backup stops repeating its proposal to take over if it learns that its log is shorter than the leader's (rule R24).
+// The proposal may already have been accepted, so it stays open, and the backup still grants and requests no leases for
+// the shard.
+func sendProposals(p *Session, now int64, out []Effect) []Effect {
+	if p.Stopped {
+		return out
+	}
+
+	var proposals []shard.Proposal
+	for i := range p.Shares {
+		s := &p.Shares[i]
+		if !hasProposal(s) || s.Behind || abstains(p, s) {
+			continue
+		}
+
+		if s.ProposalSentAt == 0 || now-s.ProposalSentAt >= p.Timing.AskEvery {
+			s.ProposalSentAt = now
+			proposals = append(proposals, shard.Proposal{Shard: s.Shard, Epoch: s.View.Epoch, View: s.Proposed})
+		}
+	}
+
+	if len(proposals) > 0 {
+		out = append(out, Effect{Kind: Propose, Proposals: proposals})
+	}
+
+	return out
+}
+
+// makeProposalsDue makes sendProposals repeat every open proposal immediately.
+func makeProposalsDue(p *Session) {
+	for i := range p.Shares {
+		p.Shares[i].ProposalSentAt = 0
+	}
+}
+
+// Cause is the reason why a node proposes to lead a shard without its peer. It is only logged.
+type Cause string
+
+// The causes. They are logged next to the peer's name.
+const (
+	NoPings     Cause = "its pings have stopped"
+	NoLease     Cause = "the peer still sends pings, but the shard's leases are not being renewed"
+	Suspended   Cause = "the peer has suspended itself: its disk is slow or full, or its replica loop hangs"
+	LateAck     Cause = "the peer is slow to store a write, while this node's disk is fast"
+	CannotStore Cause = "the peer reports a disk error or is missing writes"
+	Restart     Cause = "this node has restarted"
+
+	NoWitness     Cause = "the peer is out of sync, and the witness does not respond or cannot store more"
+	NeedsSnapshot Cause = "the peer must be rebuilt from a snapshot, which makes the witness's writes useless"
+)
+
+// refineCause replaces NoLease with a more specific cause, if one is known.
+func refineCause(p *Session, cause Cause) Cause {
+	switch {
+	case cause != NoLease:
+		return cause
+	case !p.PeerPresent:
+		return NoPings
+	case p.PeerSuspended:
+		return Suspended
+	}
+
+	return NoLease
+}
