@@ -69,7 +69,7 @@ func handleGet(wiring *bus.Wiring, args []string) any {
 	}
 
 	value, err := store.GetFrom(scanned.Scan, shard.AppendKey(nil, bucket, id))
-	role := bus.RoleNames[scanned.Leads]
+	role := bus.RoleName(scanned.Leads)
 	if scanned.Corruption != "" { // "not found" would be unreliable: the user may be in the corrupt part
 		return corrupt(s, &scanned)
 	}

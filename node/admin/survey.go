@@ -53,7 +53,7 @@ func surveyNodes(wiring *bus.Wiring, slots []shard.Slot, responding []bool) heal
 		survey.pressed = append(survey.pressed, report.status.Witness.Pressed...)
 
 		for _, r := range report.replicas {
-			if r.Role == bus.RoleNames[true] {
+			if r.Role == bus.RoleLeader {
 				survey.Shards[r.Shard] = shard.Transfer{Sized: true, Bytes: r.Bytes, Raw: r.RawBytes}
 				survey.progress[r.Shard] = r.Progress
 			}

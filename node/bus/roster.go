@@ -162,8 +162,20 @@ func Handshake(node *Node) shard.Greeting {
 	return g
 }
 
-// RoleNames gives the name of a replica's role. The key is whether the replica leads its shard.
-var RoleNames = map[bool]string{true: "leader", false: "backup"}
+// The names of a replica's roles.
+const (
+	RoleLeader = "leader"
+	RoleBackup = "backup"
+)
+
+// RoleName returns the name of a replica's role, given whether it leads its shard.
+func RoleName(leads bool) string {
+	if leads {
+		return RoleLeader
+	}
+
+	return RoleBackup
+}
 
 // ShardsOf returns the shards of which a node holds a replica in a new cluster.
 func ShardsOf(l shard.Layout, node int) []int {

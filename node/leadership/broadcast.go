@@ -85,9 +85,13 @@ func sendViews(conn *bus.Conn, cluster *wire.Message, state *views.State) {
 }
 
 func viewsFrame(state *views.State, version uint64) *wire.Message {
-	frame := &wire.Message{Kind: wire.Views, Revision: state.Constraints.Revision}
-	frame.Constraints = bus.ConstraintsFor(&state.Constraints, version)
-	frame.Indexed, frame.IndexRevision = index.FieldNames(state.IndexedFields), state.IndexRevision
+	frame := &wire.Message{
+		Kind:          wire.Views,
+		Revision:      state.Constraints.Revision,
+		Constraints:   bus.ConstraintsFor(&state.Constraints, version),
+		Indexed:       index.FieldNames(state.IndexedFields),
+		IndexRevision: state.IndexRevision,
+	}
 	for _, v := range state.Views {
 		view := wire.View{Epoch: v.Epoch, Leader: uint64(v.Leader), Backup: uint64(v.Backup), InSync: v.InSync}
 		frame.Views = append(frame.Views, view)
@@ -146,9 +150,12 @@ func viewEvents(node *bus.Node, before []shard.View, state *views.State) []bus.W
 
 // roleName returns a node's role in a view, or "" if it has none.
 func roleName(view shard.View, node int) string {
-	if view.Leader != node && view.Backup != node {
+	switch node {
+	case view.Leader:
+		return bus.RoleLeader
+	case view.Backup:
+		return bus.RoleBackup
+	default:
 		return ""
 	}
-
-	return bus.RoleNames[view.Leader == node]
 }

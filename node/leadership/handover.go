@@ -21,6 +21,9 @@ const (
 
 	firstWaitLog = time.Second // most handovers are over by then
 	waitLogEvery = 10 * time.Second
+
+	pollTransfersEvery = 5 * time.Millisecond
+	goodbyeFlushTime   = 20 * time.Millisecond // lets the queued frames go out before the process exits
 )
 
 // HandOver prepares a graceful shutdown. It transfers leadership to the backups, and waits for that while waiting can
@@ -28,7 +31,9 @@ const (
 // they can continue without this node at once.
 func HandOver(wiring *bus.Wiring, abort <-chan struct{}) {
 	node := &wiring.Node
-	loops, peers := &wiring.Replicas, &wiring.Peers
+	loops := &wiring.Replicas
+	peers := &wiring.Peers
+
 	done := make(chan struct{})
 	defer close(done)
 	for peer, slot := range node.Roster.Load().Slots {
@@ -43,7 +48,7 @@ func HandOver(wiring *bus.Wiring, abort <-chan struct{}) {
 
 	stopReplicas(node, loops)
 	peers.Leases.Commands <- lease.GoodbyeAsked
-	time.Sleep(20 * time.Millisecond) // lets the queued frames go out
+	time.Sleep(goodbyeFlushTime)
 
 	led := ledShards(bus.InspectReplicas(loops), node.Self)
 	logHandover(node.Log, led, replaced, strings.Join(reasons, "; "))
@@ -76,7 +81,7 @@ func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers,
 	logAfter := firstWaitLog
 	waited := make([]lease.Waited, node.Layout.Shards)
 
-	for time.Since(started) < node.Config.HandoverTimeout && !host.Await(abort, 5*time.Millisecond) {
+	for time.Since(started) < node.Config.HandoverTimeout && !host.Await(abort, pollTransfersEvery) {
 		now := host.Clock()
 		elapsed := min(now-polled, int64(links.MaxRedialDelay)) // a pause of this process says nothing about its peers
 		polled = now
@@ -149,10 +154,14 @@ func watchOpening(wiring *bus.Wiring, peer int, slot shard.Slot, done <-chan str
 }
 
 func contactWith(peers *bus.Peers, peer int, now int64) lease.Contact {
-	at, opening := peers.CalledAt[peer].Load(), peers.Replaying[peer].Load()
+	calledAt := peers.CalledAt[peer].Load()
+	opening := peers.Replaying[peer].Load()
 
-	return lease.Contact{Connected: bus.Connected(peers, peer), Calls: at != nil && now-*at < int64(unreachableAfter),
-		Opening: opening != nil && *opening}
+	return lease.Contact{
+		Connected: bus.Connected(peers, peer),
+		Calls:     calledAt != nil && now-*calledAt < int64(unreachableAfter),
+		Opening:   opening != nil && *opening,
+	}
 }
 
 // stopReplicas tells all replicas to stop serving, and waits until they have.

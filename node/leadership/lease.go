@@ -1,7 +1,6 @@
 package leadership
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -12,145 +11,141 @@ import (
 	"tandem/wire/host"
 )
 
-// leaseInput is an event for one lease session, or for all of them. A session exchanges leases with one neighbour.
-type leaseInput struct {
-	peer  int // the session's peer, allSessions or shardsSession
-	event lease.Event
-	conn  *bus.Conn // if the event is a ping, the connection on which it arrived
-}
+// leaseState is the state of the lease loop.
+type leaseState struct {
+	sessions lease.Sessions
+	cluster  views.State // the latest from the view service
+	ticks    tickSchedule
 
-// Values of leaseInput.peer.
-const (
-	allSessions   = -1
-	shardsSession = -2 // the session with the node that has the other replica of the event's shard
-)
+	// probing lists the peers whose sessions wait for a disk probe. Probes finish in the order of their requests, so
+	// each result is for the first peer in the list.
+	probing []int
+
+	// backlogSince is when this loop's events began to queue at a replica loop, or 0 if none are queued. If that lasts,
+	// the replica loop hangs, and the sessions suspend the node (rule R26).
+	backlogSince int64
+}
 
 // RunLeases owns the lease sessions, one for each neighbour. A session requests and grants leases, and proposes new
 // views. Replicas learn of views and leases only through this loop, so a replica never acts on a view before the leases
 // that this node has granted are taken into account (rules R3, R5, R36).
+//
+// Each iteration waits for one message, turns it into events for the sessions that it concerns, and steps those.
 func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, sessions lease.Sessions) {
 	loop := peers.Leases
+	l := leaseState{sessions: sessions, ticks: newTickSchedule()}
 
-	var (
-		inputs  []leaseInput
-		effects []lease.Effect
-		cluster views.State // the latest
-		// probing lists the peers whose sessions wait for the result of a disk probe, oldest request first.
-		probing      []int
-		nextTicks    [shard.MaxNodes]int64 // by peer: when its session needs a tick, in ns on the node's clock
-		timerAt      int64                 // when the timer will fire
-		backlogSince int64                 // time at which events began to queue at a replica loop; 0 if none are queued
-	)
-	timer := time.NewTimer(0)
+	// These buffers are reused, so that an iteration need not allocate them.
+	var inputs []bus.LeaseEvent
+	var effects []lease.Effect
 
 	for {
 		inputs = inputs[:0]
 
 		select {
-		case <-timer.C:
-			inputs = appendTicks(inputs, sessions, &nextTicks, max(timerAt, host.Clock()))
-			timerAt = math.MaxInt64
+		case <-l.ticks.timer.C:
+			inputs = appendDueTicks(inputs, &l.ticks, sessions)
 		case received := <-loop.In:
-			inputs = append(inputs, leaseInput{received.Peer, received.Event, received.Conn})
+			inputs = append(inputs, received)
 		case notices := <-loop.Notices:
-			for _, notice := range notices {
-				inputs = append(inputs, leaseInput{peer: shardsSession, event: notice})
-			}
-		case state := <-loop.Disk:
-			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: lease.DiskChanged, Disk: state}})
-		case state := <-loop.Reads:
-			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: lease.ReadsChanged, Disk: state}})
-		case command := <-loop.Commands:
-			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: command}})
-		case elected := <-peers.Views.Elected:
-			kind := lease.RaftLost
-			if elected {
-				kind = lease.RaftElected
-			}
-			inputs = append(inputs, leaseInput{peer: allSessions, event: lease.Event{Kind: kind}})
-		case state := <-peers.Views.States[bus.ForLeases]:
-			cluster = state
-			sessions[node.Self].Version = state.Version
-			lease.Assign(sessions, node.Self, state.Views, &state.Topology, host.Clock())
-			learnt := lease.Event{Kind: lease.ViewsLearnt, Views: state.Views, Topology: state.Topology,
-				Version: state.Version}
-			inputs = append(inputs, leaseInput{peer: allSessions, event: learnt})
+			inputs = appendForHolders(inputs, sessions, notices)
 		case <-loop.Probed:
-			inputs = append(inputs, leaseInput{peer: probing[0], event: lease.Event{Kind: lease.Probed}})
-			probing = probing[1:]
+			inputs = append(inputs, bus.LeaseEvent{Peer: l.probing[0], Event: lease.Event{Kind: lease.Probed}})
+			l.probing = l.probing[1:]
+		case disk := <-loop.Disk:
+			inputs = appendForAll(inputs, sessions, lease.Event{Kind: lease.DiskChanged, Disk: disk})
+		case disk := <-loop.Reads:
+			inputs = appendForAll(inputs, sessions, lease.Event{Kind: lease.ReadsChanged, Disk: disk})
+		case command := <-loop.Commands:
+			inputs = appendForAll(inputs, sessions, lease.Event{Kind: command})
+		case elected := <-peers.Views.Elected:
+			inputs = appendForAll(inputs, sessions, electionEvent(elected))
+		case l.cluster = <-peers.Views.States[bus.ForLeases]:
+			// Assign moves shards between sessions, which must then learn the same views before any other event.
+			sessions[node.Self].Version = l.cluster.Version
+			lease.Assign(sessions, node.Self, l.cluster.Views, &l.cluster.Topology, host.Clock())
+			inputs = appendForAll(inputs, sessions, viewsEvent(&l.cluster))
 		case reply := <-loop.Inspect:
 			reply <- copySessions(sessions)
 		}
 
 		for i := range inputs {
 			in := &inputs[i]
-			e := &in.event
-			if in.peer == shardsSession {
-				in.peer = lease.Holder(sessions, e.Shard)
+			if sessions[in.Peer] == nil { // the peer is not a neighbour, or no longer one
+				continue
 			}
 
-			for peer, session := range sessions {
-				if session == nil || in.peer != peer && in.peer != allSessions {
-					continue
-				}
-
-				e.Now = host.Clock()
-				backlogSince = shard.Since(backlogSince, slices.ContainsFunc(loops.Loops, hasLeaseBacklog), e.Now)
-				e.Held = backlogSince
-				lease.Describe(sessions, peer, e)
-				if e.Kind == lease.ViewsLearnt {
-					e.Store = cluster.Members[peer]
-				}
-
-				*session, effects = lease.Step(*session, e, effects[:0])
-
-				if slices.ContainsFunc(effects, isProbe) {
-					probing = append(probing, peer)
-				}
-				publishSlack(loop, peer, time.Duration(session.Slack))
-				notifyReplicas(loops, applyLeaseEffects(node, storage, peers, peer, in.conn, &cluster, effects))
-				clear(effects)
-
-				due := e.Now + lease.TickAfter(session, e.Now)
-				if nextTicks[peer] == 0 || due < nextTicks[peer] {
-					nextTicks[peer] = due
-				}
-			}
+			effects = stepSession(&l, loops, in, effects[:0])
+			publishSlack(loop, sessions[in.Peer])
+			forReplicas := applyLeaseEffects(node, storage, peers, in, &l.cluster, effects)
+			notifyReplicas(loops, forReplicas)
+			clear(effects)
 		}
 
-		if patience := time.Duration(lease.Patience(sessions)); patience != *loop.Patience.Load() {
-			loop.Patience.Store(new(patience))
-		}
-		if due := earliestTick(sessions, &nextTicks); due < timerAt {
-			timerAt = due
-			timer.Reset(time.Duration(due - host.Clock()))
-		}
+		publishPatience(loop, sessions)
+		armTimer(&l.ticks, sessions)
 	}
 }
 
-// appendTicks appends a tick for each session that needs one by now, and clears its time in nextTicks.
-func appendTicks(inputs []leaseInput, sessions lease.Sessions, nextTicks *[shard.MaxNodes]int64,
-	now int64) []leaseInput {
+// appendForAll appends an event once for each session. That includes the node's own, from which new sessions copy the
+// node's health.
+func appendForAll(inputs []bus.LeaseEvent, sessions lease.Sessions, e lease.Event) []bus.LeaseEvent {
 	for peer, session := range sessions {
-		if session != nil && peer != session.Self && nextTicks[peer] <= now {
-			nextTicks[peer] = 0
-			inputs = append(inputs, leaseInput{peer: peer, event: lease.Event{Kind: lease.Ticked}})
+		if session != nil {
+			inputs = append(inputs, bus.LeaseEvent{Peer: peer, Event: e})
 		}
 	}
 
 	return inputs
 }
 
-// earliestTick returns when the next session needs a tick, or math.MaxInt64 if there is no session.
-func earliestTick(sessions lease.Sessions, nextTicks *[shard.MaxNodes]int64) int64 {
-	earliest := int64(math.MaxInt64)
-	for peer, session := range sessions {
-		if session != nil && peer != session.Self {
-			earliest = min(earliest, nextTicks[peer])
-		}
+// appendForHolders appends each of the replicas' notices for the session that holds its shard.
+func appendForHolders(inputs []bus.LeaseEvent, sessions lease.Sessions, notices []lease.Event) []bus.LeaseEvent {
+	for _, notice := range notices {
+		inputs = append(inputs, bus.LeaseEvent{Peer: lease.Holder(sessions, notice.Shard), Event: notice})
 	}
 
-	return earliest
+	return inputs
+}
+
+func electionEvent(elected bool) lease.Event {
+	if elected {
+		return lease.Event{Kind: lease.RaftElected}
+	}
+
+	return lease.Event{Kind: lease.RaftLost}
+}
+
+func viewsEvent(cluster *views.State) lease.Event {
+	return lease.Event{
+		Kind:     lease.ViewsLearnt,
+		Views:    cluster.Views,
+		Topology: cluster.Topology,
+		Version:  cluster.Version,
+	}
+}
+
+// stepSession completes an event with what only this loop knows, applies it to its session, and appends the effects to
+// out. It also notes what the session now waits for: its next tick, and perhaps a probe.
+func stepSession(l *leaseState, loops *bus.Replicas, in *bus.LeaseEvent, out []lease.Effect) []lease.Effect {
+	e := &in.Event
+	e.Now = host.Clock()
+	l.backlogSince = shard.Since(l.backlogSince, slices.ContainsFunc(loops.Loops, hasLeaseBacklog), e.Now)
+	e.Held = l.backlogSince
+	if e.Kind == lease.ViewsLearnt {
+		e.Store = l.cluster.Members[in.Peer]
+	}
+	lease.Describe(l.sessions, in.Peer, e)
+
+	session := l.sessions[in.Peer]
+	*session, out = lease.Step(*session, e, out)
+
+	requestTick(&l.ticks, in.Peer, e.Now+lease.TickAfter(session, e.Now))
+	if slices.ContainsFunc(out, isProbe) {
+		l.probing = append(l.probing, in.Peer)
+	}
+
+	return out
 }
 
 // hasLeaseBacklog reports whether a replica loop has unread events from the lease loop.
@@ -158,22 +153,33 @@ func hasLeaseBacklog(loop *bus.ReplicaLoop) bool { return len(loop.Leases) > 0 }
 
 func isProbe(fx lease.Effect) bool { return fx.Kind == lease.Probe }
 
-// publishSlack tells the links how much to extend their timeouts for a peer.
-func publishSlack(loop *bus.LeaseLoop, peer int, slack time.Duration) {
-	if old := loop.Slack.Load(); old[peer] != slack {
-		all := *old
-		all[peer] = slack
-		loop.Slack.Store(&all)
+// publishSlack tells the links how much to extend their timeouts for a session's peer. They may be reading the
+// published array, so a change goes into a copy.
+func publishSlack(loop *bus.LeaseLoop, session *lease.Session) {
+	slack := time.Duration(session.Slack)
+	if published := loop.Slack.Load(); published[session.Peer] != slack {
+		changed := *published
+		changed[session.Peer] = slack
+		loop.Slack.Store(&changed)
 	}
 }
 
-// copySessions returns the sessions, by peer, in a form that another goroutine may read.
+// publishPatience tells the other loops how much later than usual any node's messages may be because of load.
+func publishPatience(loop *bus.LeaseLoop, sessions lease.Sessions) {
+	if patience := time.Duration(lease.Patience(sessions)); patience != *loop.Patience.Load() {
+		loop.Patience.Store(new(patience))
+	}
+}
+
+// copySessions returns the sessions by peer, for another goroutine to read. The copies omit the slices, which still
+// belong to this loop.
 func copySessions(sessions lease.Sessions) map[int]lease.Session {
 	copies := map[int]lease.Session{}
 	for peer, session := range sessions {
 		if session != nil {
 			c := *session
-			c.Shares, c.Witnessed = nil, nil
+			c.Shares = nil
+			c.Witnessed = nil
 			copies[peer] = c
 		}
 	}

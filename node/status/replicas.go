@@ -90,7 +90,7 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 			continue
 		}
 
-		entry := Replica{Shard: r.Shard, Role: bus.RoleNames[r.View.Leader == node.Self], Peer: r.Peer,
+		entry := Replica{Shard: r.Shard, Role: bus.RoleName(r.View.Leader == node.Self), Peer: r.Peer,
 			Epoch: r.View.Epoch, InSync: r.View.InSync, LSN: r.Log.Applied, Users: info.Users, Error: r.Log.DiskError,
 			Reservations: info.Reserved, Requests: info.Requests, ViewCounts: info.ViewCounts, State: *r, now: info.Now,
 			Unwritten: info.Unwritten}
@@ -103,7 +103,7 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 		} else {
 			entry.Role = unknownRole
 		}
-		if entry.Role == bus.RoleNames[true] {
+		if entry.Role == bus.RoleLeader {
 			entry.Lag = backupLag(r, info.ViewCounts.PeerStored)
 			entry.Progress = healing.ProgressOf(r, info.Users+info.Reserved, entry.Lag)
 		}
