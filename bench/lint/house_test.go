@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 func checkCode(packages []sourcePackage, calls int) []finding {
 	found := append(checkDepth(buildCallGraph(packages), calls), checkLocks(packages)...)
 	for _, p := range packages {
-		found = slices.Concat(found, checkImports(p), checkSync(p), checkGoroutines(p), checkExports(p), checkState(p),
+		found = slices.Concat(found, checkImports(p), checkLibraryUse(p), checkGoroutines(p), checkExports(p), checkState(p),
 			checkParallelAssignments(p), checkHeaders(p), checkNesting(p))
 	}
 	return sortFindings(found)
@@ -69,7 +69,7 @@ func TestProgramsKeepTheCodeRules(t *testing.T) {
 
 	stateful := checkLocks(packages)
 	for _, p := range packages {
-		stateful = slices.Concat(stateful, checkState(p), checkSync(p))
+		stateful = slices.Concat(stateful, checkState(p), checkLibraryUse(p))
 	}
 	graph := buildCallGraph(packages)
 	deep := slices.Concat(checkDepth(graph, maxCalls), checkDispatchers(graph), checkExemptions(packages),

@@ -33,7 +33,10 @@ var (
 	restrictedLibraries = []string{rocksDB, raft}
 
 	// impureLibraries are banned from pure packages.
-	impureLibraries = []string{"time", "net", "os", "math/rand", "sync", "context", "golang.org/x/sync"}
+	impureLibraries = []string{"net", "os", "math/rand", "sync", "context", "golang.org/x/sync"}
+
+	// pureTime is what pure packages may use of the package time: durations, but no clock.
+	pureTime = []string{"Duration", "Nanosecond", "Microsecond", "Millisecond", "Second", "Minute", "Hour"}
 
 	// permittedSync lists, by package, what may be used of sync and sync/atomic. The rest guards shared mutable state.
 	permittedSync = map[string][]string{"sync": {"WaitGroup", "OnceFunc"}, "sync/atomic": {"Pointer"}}
@@ -116,8 +119,11 @@ func checkUnusedRows(packages []sourcePackage) []finding {
 	return found
 }
 
-// checkSync reports every use of sync and sync/atomic that permittedSync does not list.
-func checkSync(p sourcePackage) []finding {
+// checkLibraryUse reports every use of sync and sync/atomic that permittedSync does not list, and in a pure package every
+// use of time that pureTime does not list.
+func checkLibraryUse(p sourcePackage) []finding {
+	isPure := allRows()[p.name].pure
+
 	var found []finding
 	for n := range p.nodes() {
 		id, ok := n.(*ast.Ident)
@@ -131,6 +137,9 @@ func checkSync(p sourcePackage) []finding {
 		}
 		if permitted, ok := permittedSync[o.Pkg().Path()]; ok && !slices.Contains(permitted, o.Name()) {
 			found = append(found, p.finding(id.Pos(), "sync", "%s.%s is not allowed", o.Pkg().Name(), o.Name()))
+		}
+		if isPure && o.Pkg().Path() == "time" && !slices.Contains(pureTime, o.Name()) {
+			found = append(found, p.finding(id.Pos(), "clock", "%s is pure and must not use time.%s", p.name, o.Name()))
 		}
 	}
 	return found
