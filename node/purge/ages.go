@@ -11,6 +11,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/replica"
 	"tandem/wire/host"
 )
 
@@ -84,7 +85,7 @@ func listAging(node *bus.Node, infos []bus.ReplicaInfo) (names []string, logs ma
 		if r.Keeping != nil && r.Keeping.Suffix.Bytes > 0 {
 			names = append(names, shard.SuffixName(r.Shard, r.Keeping.Suffix))
 		}
-		if node.Retention.For == 0 || r.Log.Applied == 0 || r.Backing.Filling {
+		if node.Retention.For == 0 || r.Log.Applied == 0 || replica.ReceivesSnapshot(r) {
 			continue
 		}
 

@@ -77,10 +77,11 @@ func compareCopies(before, after map[int]localCopy) (arrived, rebuilt bool) {
 // behind its leader, so it is certain to have all deletes only once it has become the backup. If the wait times out,
 // awaitCurrent later reports the replica.
 func awaitLearners(handles *bus.Replicas) {
+	isLearner := func(i bus.ReplicaInfo) bool { return i.State.Standing == replica.Learning }
 	var seen time.Time
 
 	for deadline := time.Now().Add(learnerTimeout); time.Now().Before(deadline); time.Sleep(pollInterval) {
-		if slices.ContainsFunc(bus.InspectReplicas(handles), func(i bus.ReplicaInfo) bool { return i.State.Learning }) {
+		if slices.ContainsFunc(bus.InspectReplicas(handles), isLearner) {
 			seen = time.Now()
 		}
 		if time.Since(seen) > learnerPause {
@@ -108,7 +109,7 @@ func awaitCurrent(handles *bus.Replicas) error {
 
 			behind = append(behind, r.Shard)
 			switch {
-			case r.Learning:
+			case r.Standing == replica.Learning:
 				reason = "this replica is still moving to this node"
 			case shard.IsWitness(r.View, r.Self):
 				reason = "this node stores recent writes as a witness until the shard's backup is in sync"

@@ -19,7 +19,7 @@ import (
 var (
 	absent   = replica.State{Known: true, View: shard.View{Leader: 1, Backup: 2, InSync: true}, Copy: replica.CopyMissing}
 	dropped  = replica.State{Known: true, View: absent.View, Copy: replica.CopyEmpty}
-	learning = replica.State{Known: true, View: shard.View{Leader: 1}, Learning: true}
+	learning = replica.State{Known: true, View: shard.View{Leader: 1}, Standing: replica.Learning}
 	serving  = replica.State{Known: true, View: shard.View{Backup: 1}}
 )
 

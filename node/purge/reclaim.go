@@ -70,7 +70,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 
 			// Skip a corrupt replica, because compacting a corrupt file would make RocksDB reject all writes. Also skip
 			// a replica that is being wiped or rebuilt, because its data is about to be replaced.
-			if info.State.Damage.Reason != "" || info.State.Backing.Filling || info.State.Log.Wiping > 0 {
+			if info.State.Damage.Reason != "" || replica.ReceivesSnapshot(&info.State) || info.State.Log.Wiping > 0 {
 				continue
 			}
 

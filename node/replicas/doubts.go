@@ -5,6 +5,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard/replica"
 )
 
 const doubtInterval = 100 * time.Millisecond
@@ -17,7 +18,7 @@ func RunDoubts(handles *bus.Replicas, storage *bus.Storage, saved []int) {
 
 		var left []int
 		for _, info := range bus.InspectReplicas(handles) {
-			if info.State.Doubtful {
+			if replica.IsDoubtful(&info.State) {
 				left = append(left, info.State.Shard)
 			}
 		}

@@ -141,7 +141,7 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 			m.Text = fx.Reply.Reason
 		}
 
-	case replica.SendStored:
+	case replica.SendStored, replica.SendServing: // only a former replica gets the latter
 		m.Kind = wire.Stored
 		if fx.OfCopy {
 			m.Kind = wire.Copied
@@ -170,7 +170,7 @@ func queueFrames(box *outbox, r *Replica, fx *replica.Effect, e *replica.Event) 
 	case replica.SendApplied:
 		m.Kind = wire.Applied
 
-	case replica.SendFetch:
+	case replica.SendFetch, replica.SendServingQuery: // only a leader gets the latter
 		m.Kind = wire.Fetch
 
 	case replica.SendScrub:

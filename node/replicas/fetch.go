@@ -199,7 +199,7 @@ func fetchUser(node *bus.Node, loops *bus.Replicas, fetch bus.Fetch, slot int, d
 
 // retryRead waits, and then has the replica read the user of a failed request again.
 func retryRead(loops *bus.Replicas, failed *replica.Event) {
-	time.Sleep(replica.ReadAgainAfter)
+	time.Sleep(time.Duration(replica.ReadAgainAfter))
 
 	retry := &replica.Event{Kind: replica.ReadDue, Shard: failed.Shard, Change: shard.Change{ID: failed.Change.ID}}
 	loops.ByShard[failed.Shard].In <- []*replica.Event{retry}

@@ -78,7 +78,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 					}
 				}
 				if r.wantsTick && l.ticks == nil {
-					l.ticks = time.After(replica.TellEvery)
+					l.ticks = time.After(time.Duration(replica.TellEvery))
 				}
 			}
 			resumeScans(storage, l)
@@ -159,7 +159,7 @@ func prepareStep(node *bus.Node, storage *bus.Storage, l *loop, r *Replica, even
 	}
 
 	if event.Snapshot != nil {
-		event.Snapshot.Optional = r.state.Learning && l.cluster.Topology.Operation.Healing
+		event.Snapshot.Optional = r.state.Standing == replica.Learning && l.cluster.Topology.Operation.Healing
 	}
 	event.Users = r.users
 	event.Indexed = l.cluster.Indexes != 0

@@ -16,7 +16,9 @@ import (
 func RunSnapshotStarts(loops *bus.Replicas, storage *bus.Storage) {
 	for start := range storage.SnapshotStarts {
 		e := start.Event
-		stagesAnother := func(info bus.ReplicaInfo) bool { return info.State.Backing.Staged && info.State.Shard != e.Shard }
+		stagesAnother := func(info bus.ReplicaInfo) bool {
+			return info.State.Backing.Receiving == replica.StagedSnapshot && info.State.Shard != e.Shard
+		}
 		infos := bus.InspectReplicas(loops)
 		e.Snapshot.Occupied = !host.IsClosed(storage.MayStage) || slices.ContainsFunc(infos, stagesAnother)
 

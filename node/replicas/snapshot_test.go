@@ -45,7 +45,7 @@ func TestANodeStagesOneSnapshotAtATime(t *testing.T) {
 		// One from an unknown sender is ignored, but only after the others were handled.
 		bus.StartSnapshot(&w.Storage, &replica.Event{Kind: replica.SnapshotBegun, Snapshot: &replica.SnapshotPart{}})
 		for _, info := range bus.InspectReplicas(loops) {
-			if info.State.Backing.Staged {
+			if info.State.Backing.Receiving == replica.StagedSnapshot {
 				staged = append(staged, info.State.Shard)
 			}
 		}

@@ -33,7 +33,8 @@ func Run(wiring *bus.Wiring, job unique.Job, change *shard.Change, deadline int6
 		if next.Kind == unique.WriteUser {
 			write, granted := *change, &next.Requests[0].Change
 			write.Revision, write.Tokens = granted.Revision, granted.Tokens
-			*granted, wait = write, replica.WaitFor
+			*granted = write
+			wait = time.Duration(replica.WaitFor)
 		}
 		events := make([]*replica.Event, len(next.Requests))
 		for i, r := range next.Requests {

@@ -70,7 +70,7 @@ const LearnerRole = "learner"
 func Learners(handles *bus.Replicas) []Replica {
 	var list []Replica
 	for _, info := range bus.InspectReplicas(handles) {
-		if r := &info.State; r.Learning {
+		if r := &info.State; r.Standing == replica.Learning {
 			list = append(list, Replica{Shard: r.Shard, Role: LearnerRole, Peer: r.Peer, Epoch: r.View.Epoch,
 				LSN: r.Log.Applied, Users: info.Users, Reservations: info.Reserved, State: *r})
 		}
@@ -86,7 +86,7 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 	for _, info := range bus.InspectReplicas(handles) {
 		r := &info.State
 		restartedWitness := !r.Known && r.Keeping != nil && r.Log.Applied == 0
-		if r.Learning || r.Known && !replica.HasRole(r) || restartedWitness {
+		if r.Standing == replica.Learning || r.Known && !replica.HasRole(r) || restartedWitness {
 			continue
 		}
 
@@ -229,7 +229,7 @@ func describeIndexes(entry *Replica, info *bus.ReplicaInfo, enabled index.Enable
 	// Report no progress while a replica is corrupt or being rebuilt in place. During such a rebuild its indexes count as
 	// complete, although they have only the users that have arrived so far.
 	r := &info.State
-	hasUsers := r.Damage.Reason == "" && (!r.Backing.Filling || r.Backing.Staged) && r.Log.Wiping == 0
+	hasUsers := r.Damage.Reason == "" && r.Backing.Receiving != replica.InPlaceSnapshot && r.Log.Wiping == 0
 
 	entry.Indexes = map[string]ReplicaIndex{}
 	for i := range index.Slots {

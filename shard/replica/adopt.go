@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"time"
 
 	"tandem/shard"
 )
@@ -9,8 +10,8 @@ import (
 // A restarted leader may find that its witness has more writes than it has itself. They were either in flight, or are
 // acknowledged writes that its disk has forgotten. It cannot tell which, so it adopts them all (rule R94).
 
-// adoptTimeout is how long, in ns, a witness that is connected but silent may hold up a repair.
-const adoptTimeout = second / 2
+// adoptTimeout is how long a witness that is connected but silent may hold up a repair.
+const adoptTimeout = int64(500 * time.Millisecond)
 
 // awaitsSuffix reports whether a restarted leader is still comparing its log with the suffix. Meanwhile it brings no
 // replica in sync, because the witness would then delete the suffix.
@@ -19,7 +20,7 @@ func awaitsSuffix(r *State, now int64) bool {
 	if w == nil || !r.Leading.Inherited || w.Error != "" || r.Repair.AckRequired {
 		return false
 	}
-	if r.Doubtful { // rule R102
+	if IsDoubtful(r) { // rule R102
 		return true
 	}
 
@@ -47,7 +48,8 @@ func adoptSuffix(r *State, e *Event, out []Effect) []Effect {
 
 	remember(&r.Log.Window, e.Entries, nodesNeeded(r))
 	out = persist(&r.Log, e.Entries, out)
-	r.Leading.Takeover, r.Leading.Sequenced = r.Log.Submitted, r.Log.Submitted
+	r.Leading.Takeover = r.Log.Submitted
+	r.Leading.Sequenced = r.Log.Submitted
 	r.Leading.WitnessLateFrom = 0
 	w.AdoptedAt = e.Now
 	w.AskedAt = 0

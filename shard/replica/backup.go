@@ -6,6 +6,14 @@ import (
 	"tandem/shard"
 )
 
+// A backup or a learner receives the log on a stream, which the leader opens (rule R15):
+//
+//  1. The leader asks where this replica's log ends (onPositionRequest). That ends the previous stream.
+//  2. The replica responds once its disk is idle (reportPosition). The new stream is then Backing.Upstream.
+//  3. If that position is in the leader's log, the leader sends the entries after it (receiveEntries), and its applied
+//     LSN (receiveApplied). Otherwise it first sends a snapshot (onSnapshotEvent).
+//  4. The replica acks what its disk has synced (onDiskStored).
+
 // fromLeader reports whether an event reached a backup on its current stream. Anything that was sent on an older stream
 // or in an older epoch is ignored (rule R15).
 func fromLeader(r *State, e *Event) bool {
@@ -15,23 +23,23 @@ func fromLeader(r *State, e *Event) bool {
 // onPositionRequest handles a leader's question of where the backup's log ends. The question opens a new stream, so the
 // backup ignores the previous stream from then on (rule R15). reportPosition sends the response.
 func onPositionRequest(r *State, e *Event) {
-	b := &r.Inquiry
-	if e.Epoch >= b.Newest.Epoch {
-		b.RepeatedAt = e.Now
+	inquiry := &r.Inquiry
+	if e.Epoch >= inquiry.Newest.Epoch {
+		inquiry.RepeatedAt = e.Now
 	}
 
-	// Ignore a duplicate, or a request that an older connection delivered late.
-	if e.Epoch < b.Newest.Epoch || e.Epoch == b.Newest.Epoch && e.Stream <= b.Newest.Stream {
+	question := Question{Epoch: e.Epoch, Stream: e.Stream}
+	if !isLater(question, inquiry.Newest) { // a duplicate, or an older connection has delivered it late
 		return
 	}
-	b.Newest = Question{Epoch: e.Epoch, Stream: e.Stream}
+	inquiry.Newest = question
 
-	awaitsRole := e.Epoch == r.View.Epoch && !HasRole(r) && !keeps(r)
+	awaitsView := !r.Known || e.Epoch > r.View.Epoch
+	awaitsRole := e.Epoch == r.View.Epoch && !HasRole(r) && !isWitness(r) // it may yet become the learner
 	switch {
-	case !r.Known || e.Epoch > r.View.Epoch || awaitsRole:
-		// Defer the request until this replica learns the view of the request's epoch, and its role in it.
-		b.Later = e.Caller
-		b.LaterEpoch = e.Epoch
+	case awaitsView || awaitsRole: // resumeInquiry takes the request up again
+		inquiry.Later = e.Caller
+		inquiry.LaterEpoch = e.Epoch
 	case e.Epoch < r.View.Epoch || r.View.Leader == r.Self:
 		// Ignore the request: the sender's view is out of date, and it will learn the new view through Raft.
 	default:
@@ -40,31 +48,52 @@ func onPositionRequest(r *State, e *Event) {
 	}
 }
 
-// reportPosition tells the leader where the backup's log ends, once the disk has stored every submitted write. A new
-// stream ends a snapshot that the previous one had begun.
-func reportPosition(r *State, out []Effect) []Effect {
-	out = abandonSnapshot(r, out)
+// isLater reports whether the position request a was sent after b.
+func isLater(a, b Question) bool {
+	return a.Epoch > b.Epoch || (a.Epoch == b.Epoch && a.Stream > b.Stream)
+}
 
-	if r.Damage.Reason != "" || r.Log.Applied != r.Log.Submitted || r.Log.Wiping != 0 {
+// resumeInquiry accepts or drops a deferred position request, after a change of view. A replica without a role keeps
+// a request of the new epoch waiting, because it may still become the learner in that epoch.
+func resumeInquiry(r *State) {
+	inquiry := &r.Inquiry
+	outdated := inquiry.LaterEpoch < r.View.Epoch
+	due := inquiry.LaterEpoch == r.View.Epoch && (HasRole(r) || isWitness(r))
+	if !outdated && !due {
+		return
+	}
+
+	if due && r.View.Leader != r.Self {
+		r.Backing.Asked = inquiry.Later
+	}
+	inquiry.Later = nil
+	inquiry.LaterEpoch = 0
+}
+
+// reportPosition tells the leader where the backup's log ends, and makes the stream of the request the current one. It
+// waits until the disk is idle, because the leader takes the position for an ack. A corrupt replica does not respond.
+func reportPosition(r *State, out []Effect) []Effect {
+	out = abandonSnapshot(r, out) // it belongs to the previous stream
+	if r.Damage.Reason != "" || !isDiskIdle(&r.Log) {
 		return out
 	}
 
-	out = append(out, Effect{Kind: SendPosition, Caller: r.Backing.Asked, Epoch: r.View.Epoch, LSN: r.Log.Applied,
-		LastEpoch: shard.EpochAt(r.Log.History, r.Log.Submitted)})
+	b := &r.Backing
+	b.Upstream = b.Asked
+	b.UpstreamEpoch = r.View.Epoch
+	b.Receiving = NothingYet
+	b.Asked = nil
 
-	r.Backing.Upstream = r.Backing.Asked
-	r.Backing.UpstreamEpoch = r.View.Epoch
-	r.Backing.Matched = false
-	r.Backing.Asked = nil
-
-	return out
+	return append(out, Effect{Kind: SendPosition, Caller: b.Upstream, Epoch: r.View.Epoch, LSN: r.Log.Applied,
+		LastEpoch: shard.EpochAt(r.Log.History, r.Log.Applied)})
 }
 
 // reportCopy tells the leader where the log of a learner ends that is also the witness. Both roles share the witness's
 // stream, on which the leader repeats its question until it has this response (rule R96).
 func reportCopy(r *State, e *Event, out []Effect) []Effect {
-	idle := r.Log.Applied == r.Log.Submitted && r.Log.Wiping == 0 && !r.Backing.Filling
-	if !keeps(r) || !r.Learning || !fromLeader(r, e) || !idle || r.Damage.Reason != "" {
+	hasBothRoles := isWitness(r) && r.Standing == Learning
+	hasPosition := isDiskIdle(&r.Log) && !ReceivesSnapshot(r) && r.Damage.Reason == ""
+	if !hasBothRoles || !hasPosition || !fromLeader(r, e) {
 		return out
 	}
 
@@ -72,135 +101,73 @@ func reportCopy(r *State, e *Event, out []Effect) []Effect {
 		LastEpoch: shard.EpochAt(r.Log.History, r.Log.Applied), OfCopy: true})
 }
 
-// receiveEntries submits the leader's entries to the disk and records the leader's applied LSN. It skips entries that
-// the log already has, and rejects a gap (invariant I2).
+// receiveEntries submits the leader's entries to the disk. It skips those that the log already has, and rejects those
+// after a gap (invariant I2). The ack follows when the disk has synced them (invariant I1).
 func receiveEntries(r *State, e *Event, out []Effect) []Effect {
-	if !fromLeader(r, e) || !r.Known || r.Backing.Filling {
+	if !acceptsLog(r, e) {
 		return out
 	}
+	out = followLeader(r, e.Applied, out)
 
-	// The leader sends entries or its applied LSN only after it has compared its log with this backup's. So this event
-	// shows that the logs match (rule R24). A learner does not count as compared, because it may still be missing
-	// writes. Its log is compared again once it has become the backup. The same goes for a doubtful backup that is
-	// out of sync (rule R102).
-	r.Backing.Matched = true
-	if !r.Verified && !r.Learning && (!r.Doubtful || r.View.InSync) {
-		r.Verified = true
-		r.Doubtful = false
-		out = append(out, notify(r, shard.LogsCompared))
-	}
-
-	if e.Kind == LeaderTold {
-		r.Backing.LeaderApplied = max(r.Backing.LeaderApplied, e.LSN)
-		return out
-	}
-	r.Backing.LeaderApplied = max(r.Backing.LeaderApplied, e.Applied)
-
-	fresh := e.Entries
-	for len(fresh) > 0 && fresh[0].LSN <= r.Log.Submitted {
-		fresh = fresh[1:]
-	}
-
-	n := 0
-	next := r.Log.Submitted + 1
-	for n < len(fresh) && fresh[n].LSN == next {
-		n++
-		next++
-	}
-
-	fresh, afterGap := fresh[:n:n], fresh[n:]
-	switch {
-	case len(fresh) > 0:
+	fresh, afterGap := splitAtGap(e.Entries, r.Log.Submitted)
+	if len(fresh) > 0 {
 		remember(&r.Log.Window, fresh, nodesNeeded(r))
 		out = persist(&r.Log, fresh, out)
-	case len(afterGap) == 0 && r.Log.DiskError == "" && r.Log.Applied == r.Log.Submitted:
-		// Only duplicates arrived, so no DiskStored event will trigger the ack.
-		out = append(out, ackLog(r, r.Log.Applied))
 	}
 
 	switch {
 	case r.Log.DiskError != "":
-		out = append(out, streamError(r, e.Caller, shard.DiskError, r.Log.DiskError))
+		return append(out, streamError(r, e.Caller, shard.DiskError, r.Log.DiskError))
 	case len(afterGap) > 0:
 		reason := fmt.Sprintf("append rejected: expected the leader's next write to have LSN %d, found %d",
-			next, afterGap[0].LSN)
-		out = append(out, streamError(r, e.Caller, shard.Unavailable, reason))
+			r.Log.Submitted+1, afterGap[0].LSN)
+		return append(out, streamError(r, e.Caller, shard.Unavailable, reason))
+	case r.Log.Applied == r.Log.Submitted: // only duplicates arrived, so no DiskStored event will trigger the ack
+		return append(out, ackLog(r, r.Log.Applied))
 	}
 
 	return out
 }
 
-// Fetching is a backup's progress in completing its log from the witness's suffix, so that it can take over (rule R47).
-// This state is discarded when the epoch ends.
-type Fetching struct {
-	AskedAt int64           // when the witness was last asked; 0 if it must be asked now
-	Wanted  bool            // the lease session has just asked for a fetch, or the last response left more to fetch
-	Fit     shard.SuffixFit // how this log compared with the suffix in the last response; 0 before any
+// receiveApplied handles the leader's applied LSN when it comes without entries.
+func receiveApplied(r *State, e *Event, out []Effect) []Effect {
+	if !acceptsLog(r, e) {
+		return out
+	}
+
+	return followLeader(r, e.LSN, out)
 }
 
-// receiveSuffix handles the witness's response to a fetch. It submits the entries that continue this backup's log.
-func receiveSuffix(r *State, e *Event, out []Effect) []Effect {
-	f := &r.Backing.Fetch
-	if e.Kind != SuffixCame || e.Epoch != r.View.Epoch || r.View.Backup != r.Self || r.Damage.Reason != "" {
-		return out
-	}
+// acceptsLog reports whether the entries or the applied LSN of an event refer to this replica's log. During a snapshot
+// they do not, because that log is being replaced.
+func acceptsLog(r *State, e *Event) bool {
+	return fromLeader(r, e) && r.Known && !ReceivesSnapshot(r)
+}
 
-	if r.Backing.Filling { // the snapshot could end before the suffix does (rule R77)
-		return append(abandonSnapshot(r, out), postpone(r, takingOver))
-	}
-
-	f.AskedAt = 0
-	f.Fit = shard.FitSuffix(e.Suffix, r.Log.History, r.Log.Submitted)
-	if r.Doubtful && e.Suffix.Marker == 0 { // such a suffix does not show where the leader's log ends (rule R102)
-		f.Fit = shard.LogLacks
-	}
-	f.Wanted = f.Fit == shard.LogShorter
-	if f.Fit == shard.LogComplete {
-		r.Log.Shared = max(r.Log.Shared, e.Suffix.End)
-	}
-	if f.Fit != shard.LogShorter || len(e.Entries) == 0 || e.Entries[0].LSN != r.Log.Submitted+1 {
-		return out
-	}
-
-	remember(&r.Log.Window, e.Entries, nodesNeeded(r))
-	out = persist(&r.Log, e.Entries, out)
-	r.Backing.Ages = Ages{At: e.Now, LSNs: e.Ages}
-
-	if r.Log.Submitted == e.Suffix.End {
-		*f = Fetching{Fit: shard.LogComplete}
-		r.Log.Shared = e.Suffix.End
+// followLeader records the leader's applied LSN. A leader sends it only after it has compared the logs, so its arrival
+// also shows that they match (rule R24).
+func followLeader(r *State, applied uint64, out []Effect) []Effect {
+	r.Backing.Receiving = LogEntries
+	r.Backing.LeaderApplied = max(r.Backing.LeaderApplied, applied)
+	if verify(r) {
+		out = append(out, notify(r, shard.LogsCompared))
 	}
 
 	return out
 }
 
-// advanceFetch asks the witness for the next chunk of its suffix or, once this backup's log is complete, reports that
-// it may take over. It does neither until the disk has stored everything, so that a new leader always has all
-// acknowledged writes on disk.
-func advanceFetch(r *State, e *Event, out []Effect) []Effect {
-	f := &r.Backing.Fetch
-	asked := e.Kind == FetchDue && e.Epoch == r.View.Epoch
-	if r.Damage.Reason != "" || r.Log.Applied != r.Log.Submitted || r.Log.Wiping > 0 {
-		return out
+// splitAtGap returns the entries that continue a log which ends at the LSN last, and those that follow a gap. It drops
+// the leading entries that the log already has.
+func splitAtGap(entries []shard.Entry, last uint64) (fresh, afterGap []shard.Entry) {
+	for len(entries) > 0 && entries[0].LSN <= last {
+		entries = entries[1:]
 	}
 
-	if f.Fit == shard.LogComplete {
-		if asked || e.Kind == SuffixCame || e.Kind == DiskStored {
-			out = append(out, notify(r, shard.SuffixJoined))
-		}
-		return out
+	n := 0
+	for n < len(entries) && entries[n].LSN == last+1 {
+		n++
+		last++
 	}
 
-	node := r.View.Witness.Node
-	stream := linkTo(r, node).Stream
-	hopeless := f.Fit == shard.LogLacks || f.Fit == shard.LogDiverged
-	due := f.AskedAt == 0 && !hopeless || e.Now-f.AskedAt >= AskEvery
-	wanted := asked || f.Wanted
-	if wanted && due && stream != 0 {
-		f.AskedAt = e.Now
-		f.Wanted = false
-		out = append(out, Effect{Kind: SendFetch, To: node, Stream: stream, Epoch: r.View.Epoch, LSN: r.Log.Applied})
-	}
-
-	return out
+	return entries[:n:n], entries[n:]
 }

@@ -19,7 +19,7 @@ func Describe(r *State, users uint64) shard.KnownCopy {
 	}
 
 	c := shard.KnownCopy{Health: shard.CopyIntact, Stranded: shard.WhyNoTakeover(r.Backing.Fetch.Fit) != ""}
-	c.Doubtful = r.Doubtful
+	c.Doubtful = IsDoubtful(r)
 	if last := r.Log.Submitted; last > 0 { // otherwise any users are those of an unfinished snapshot
 		c.At, c.Users = shard.Position{Epoch: shard.EpochAt(r.Log.History, last), LSN: last}, users
 	}
@@ -37,7 +37,7 @@ func Describe(r *State, users uint64) shard.KnownCopy {
 // gives up the node's former copy, once two other replicas are in sync (rule R38). A view also stays in sync if both
 // its nodes die or are wiped, so its stores must be connected.
 func adjustCopy(r *State, e *Event, out []Effect) []Effect {
-	if r.View.Leader == r.Self || r.View.Backup == r.Self || keeps(r) {
+	if r.View.Leader == r.Self || r.View.Backup == r.Self || isWitness(r) {
 		missing := r.Copy == CopyMissing
 		r.Copy = CopyInUse
 		if missing {
@@ -62,9 +62,8 @@ func adjustCopy(r *State, e *Event, out []Effect) []Effect {
 		return out
 	}
 
-	vouched := e.Kind == PeerStored && e.Node == r.View.Leader && e.Epoch == r.View.Epoch
-	if unmatched && e.Features.Healing && !vouched {
-		return askLeader(r, e.Now, out)
+	if unmatched && e.Features.Healing && !confirmsServing(r, e) {
+		return askIfServing(r, e.Now, out)
 	}
 
 	r.Copy = CopyEmpty
@@ -73,28 +72,30 @@ func adjustCopy(r *State, e *Event, out []Effect) []Effect {
 	return dropCopy(r, fate == shard.SetAside, out)
 }
 
-// askLeader has a node that missed its replacement ask whether the shard is served. Both replicas may have become
-// corrupt since, which no view shows (rule R38).
-func askLeader(r *State, now int64, out []Effect) []Effect {
-	if f, leader := &r.Backing.Fetch, r.View.Leader; mayAsk(f.AskedAt, now) {
-		f.AskedAt = now
-		out = append(out, Effect{Kind: SendFetch, To: leader, Stream: linkTo(r, leader).Stream, Epoch: r.View.Epoch})
-	}
-	if !r.Alarm {
-		r.Alarm = true
-		out = append(out, Effect{Kind: SetAlarm})
+// askIfServing has a node that missed its replacement ask the leader whether the shard is served. Both replicas may
+// have become corrupt since, which no view shows (rule R38).
+func askIfServing(r *State, now int64, out []Effect) []Effect {
+	if leader := r.View.Leader; mayAsk(r.Backing.ServingAskedAt, now) {
+		r.Backing.ServingAskedAt = now
+		out = append(out, Effect{Kind: SendServingQuery, To: leader, Stream: linkTo(r, leader).Stream, Epoch: r.View.Epoch})
 	}
 
-	return out
+	return setAlarm(r, out)
 }
 
-// vouch responds to askLeader. A leader serves only while it is intact, and has a lease from an intact backup.
-func vouch(r *State, e *Event, out []Effect) []Effect {
+// onServingQuery responds to askIfServing if this leader serves, which it does only while it is intact and has a lease
+// from an intact backup. Otherwise the question is repeated.
+func onServingQuery(r *State, e *Event, out []Effect) []Effect {
 	if e.Epoch != r.View.Epoch || !r.View.InSync || NotServing(r, e.Now) != "" {
 		return out
 	}
 
-	return append(out, Effect{Kind: SendStored, Caller: e.Caller, Epoch: e.Epoch, LSN: r.Log.Applied})
+	return append(out, Effect{Kind: SendServing, Caller: e.Caller, Epoch: e.Epoch, LSN: r.Log.Applied})
+}
+
+// confirmsServing reports whether an event is the current leader's SendServing, which arrives in the frame of an ack.
+func confirmsServing(r *State, e *Event) bool {
+	return e.Kind == PeerStored && e.Node == r.View.Leader && e.Epoch == r.View.Epoch
 }
 
 // suffixFate returns what becomes of a witness's suffix if the view next ends its naming. The node may be named again
@@ -114,7 +115,7 @@ func suffixFate(r *State, next shard.View) shard.Fate {
 // dropCopy deletes whatever this node has stored of the shard, by replacing its column family with an empty one.
 func dropCopy(r *State, aside bool, out []Effect) []Effect {
 	clearLog(&r.Log)
-	r.Verified = false
+	unverify(r)
 	if r.Damage.Reason != "" {
 		r.Worth = Uncertain
 	}
@@ -157,7 +158,7 @@ func dropCorruptCopy(r *State, e *Event, out []Effect) []Effect {
 	asks := r.Inquiry.Newest.Epoch == r.View.Epoch && e.Now-r.Inquiry.RepeatedAt < AskEvery
 	repairs := asks || !e.Features.Recovery
 	fate := shard.FateOf(shard.Stake{Better: shard.Copies(repairs), InTheWay: repairs, Disputed: r.Scrub.Dispute != "",
-		Unmatched: e.Features.Recovery && !r.Learning})
+		Unmatched: e.Features.Recovery && r.Standing != Learning})
 	if fate == shard.Keep {
 		return out
 	}

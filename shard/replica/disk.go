@@ -26,6 +26,9 @@ func extendHistory(history []shard.Position, entry *shard.Entry) []shard.Positio
 	return append(history, shard.Position{Epoch: entry.Epoch, LSN: entry.LSN})
 }
 
+// isDiskIdle reports whether the disk has finished every write and every wipe of a log.
+func isDiskIdle(log *Log) bool { return log.Applied == log.Submitted && log.Wiping == 0 }
+
 // onDiskStored handles the completion of a disk write or a wipe. A backup then sends the leader an ack, but only on the
 // stream on which it has reported where its log ends (rule R15).
 func onDiskStored(r *State, e *Event, out []Effect) []Effect {
@@ -48,12 +51,12 @@ func onDiskStored(r *State, e *Event, out []Effect) []Effect {
 	// The batch of an index task, or a chunk of an abandoned snapshot, adds no write to the log, so send no ack. If the
 	// leader has just begun a snapshot, it would mistake the ack for that of the snapshot, and readmit a backup that
 	// lacks the data (rule R55).
-	if repeated && (!r.Backing.Filling || r.Log.Unstaging > 0) {
+	if repeated && (!ReceivesSnapshot(r) || r.Log.Unstaging > 0) {
 		return out
 	}
 
 	ack := SendStored
-	if r.Backing.Filling {
+	if ReceivesSnapshot(r) {
 		if e.Kind == DiskWiped || r.Backing.End != nil { // the leader would take an ack for that of a snapshot chunk
 			return out
 		}
@@ -61,7 +64,7 @@ func onDiskStored(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	return append(out, Effect{Kind: ack, Caller: r.Backing.Upstream, Epoch: r.View.Epoch, LSN: r.Log.Applied,
-		OfCopy: keeps(r)})
+		OfCopy: isWitness(r)})
 }
 
 // onDiskError records that the disk fails writes, or works again. A backup informs its leader, which would otherwise
@@ -69,7 +72,7 @@ func onDiskStored(r *State, e *Event, out []Effect) []Effect {
 // starting a snapshot, and would mistake the ack for that of the snapshot.
 func onDiskError(r *State, e *Event, out []Effect) []Effect {
 	r.Log.DiskError = e.Reason
-	if r.View.Backup != r.Self || r.Backing.Upstream == nil || !r.Backing.Matched {
+	if r.View.Backup != r.Self || r.Backing.Upstream == nil || r.Backing.Receiving != LogEntries {
 		return out
 	}
 
@@ -90,17 +93,18 @@ func onCorruption(r *State, e *Event, out []Effect) []Effect {
 
 	// A corrupt backup makes itself known by granting no more leases. A learner grants none anyway, so it must report
 	// the error, or its leader might propose the cutover.
-	if r.Learning && r.Backing.Upstream != nil {
+	if r.Standing == Learning && r.Backing.Upstream != nil {
 		out = append(out, streamError(r, r.Backing.Upstream, shard.DiskError, "its replica is corrupt: "+e.Reason))
 	}
 
-	if r.Backing.Staged {
+	if r.Backing.Receiving == StagedSnapshot {
 		out = abandonSnapshot(r, out)
 	}
 
 	r.Copy = CopyInUse
-	r.Damage.Kind, r.Damage.Reason = DamageKind(e.Reason), e.Reason
-	if !keeps(r) { // a witness keeps its stream, so that serveSuffix can report the corruption
+	r.Damage.Kind = DamageKind(e.Reason)
+	r.Damage.Reason = e.Reason
+	if !isWitness(r) { // a witness keeps its stream, so that serveSuffix can report the corruption
 		r.Backing.Upstream = nil
 	}
 

@@ -11,13 +11,10 @@ import (
 func TestIndexTaskIsNotAcked(t *testing.T) {
 	r, effects := drive(replicaAt(1, shard.View{Epoch: 2, Backup: 1}, 0),
 		Event{Kind: PositionAsked, Epoch: 2, Stream: 1, Caller: "leader"})
-	if count(effects, SendPosition) != 1 {
-		t.Fatalf("got effects %+v, want SendPosition", effects)
-	}
+	wantCount(t, "after the position request", effects, SendPosition, 1)
 
-	if _, effects = drive(r, Event{Kind: DiskStored, LSN: 7}); count(effects, SendStored) != 0 {
-		t.Errorf("got effects %+v, want no ack", effects)
-	}
+	_, effects = drive(r, Event{Kind: DiskStored, LSN: 7})
+	wantCount(t, "after the index task", effects, SendStored, 0)
 }
 
 // RocksDB is written later than the WAL. Until RocksDB has a write, readers get it from the overlay, but only once it
@@ -26,30 +23,46 @@ func TestOverlayServesDurableWrites(t *testing.T) {
 	entry := func(lsn uint64, id string, result shard.Result) shard.Entry {
 		return shard.Entry{LSN: lsn, ID: id, Result: result, Epoch: 1}
 	}
-	r := State{Log: Log{Submitted: 4, Overlay: Overlay{Storing: [][]shard.Entry{{entry(1, "ada", shard.Created),
-		entry(2, "bob", shard.Created), entry(3, "ada", shard.Updated), entry(4, "bob", shard.Deleted)}}}}}
-	steps := []struct {
-		event    Event
-		ada, bob uint64 // LSN of the version that the overlay returns, 0 if it returns none
-		gone     bool   // the overlay reports bob as deleted
-	}{
-		{Event{Kind: DiskStored, LSN: 2}, 1, 2, false},
-		{Event{Kind: DiskStored, LSN: 4}, 3, 0, true},
-		{Event{Kind: TablesWritten, Written: 2}, 3, 0, true}, // RocksDB has older versions of both users
-		{Event{Kind: TablesWritten, Written: 3}, 0, 0, true},
-		{Event{Kind: TablesWritten, Written: 4}, 0, 0, false},
+	batch := []shard.Entry{
+		entry(1, "ada", shard.Created),
+		entry(2, "bob", shard.Created),
+		entry(3, "ada", shard.Updated),
+		entry(4, "bob", shard.Deleted),
 	}
-	for i := range steps {
-		c := &steps[i]
+	r := State{Log: Log{Submitted: 4, Overlay: Overlay{Storing: [][]shard.Entry{batch}}}}
+
+	for _, c := range []struct {
+		name       string
+		event      Event
+		ada, bob   uint64 // LSN of the version that the overlay returns, 0 if it returns none
+		bobDeleted bool
+	}{
+		{name: "the creations are synced", event: Event{Kind: DiskStored, LSN: 2}, ada: 1, bob: 2},
+		{name: "all writes are synced", event: Event{Kind: DiskStored, LSN: 4}, ada: 3, bobDeleted: true},
+		{name: "RocksDB has the creations", event: Event{Kind: TablesWritten, Written: 2}, ada: 3, bobDeleted: true},
+		{name: "RocksDB has the update", event: Event{Kind: TablesWritten, Written: 3}, bobDeleted: true},
+		{name: "RocksDB has all writes", event: Event{Kind: TablesWritten, Written: 4}},
+	} {
 		r, _ = Step(r, &c.event, nil)
-		ada, _, _ := Unwritten(&r, "ada")
+
+		if ada, _, _ := Unwritten(&r, "ada"); ada.LSN != c.ada {
+			t.Errorf("%s: got ada at LSN %d, want %d", c.name, ada.LSN, c.ada)
+		}
 		bob, exists, known := Unwritten(&r, "bob")
-		if ada.LSN != c.ada || bob.LSN != c.bob || c.gone != (known && !exists) {
-			t.Errorf("step %d: got wrong versions: ada %+v, bob %+v (exists: %v, known: %v)", i, ada, bob, exists, known)
+		if bob.LSN != c.bob {
+			t.Errorf("%s: got bob at LSN %d, want %d", c.name, bob.LSN, c.bob)
+		}
+		if deleted := known && !exists; deleted != c.bobDeleted {
+			t.Errorf("%s: got bob as deleted: %v, want %v", c.name, deleted, c.bobDeleted)
 		}
 	}
-	if o := r.Log.Overlay; len(o.Newest)+len(o.Stored)+len(o.Storing) > 0 || o.Written != 4 {
-		t.Errorf("RocksDB has all writes: got overlay %+v, want it empty", o)
+
+	o := r.Log.Overlay
+	if len(o.Newest)+len(o.Stored)+len(o.Storing) > 0 {
+		t.Errorf("got the overlay %+v at the end, want it empty", o)
+	}
+	if o.Written != 4 {
+		t.Errorf("got RocksDB at LSN %d at the end, want 4", o.Written)
 	}
 }
 
@@ -57,13 +70,19 @@ func TestOverlayServesDurableWrites(t *testing.T) {
 func TestScansWaitForRocksDB(t *testing.T) {
 	r := State{Log: Log{Applied: 7, Overlay: Overlay{Written: 5}}}
 	from := ScanFrom(&r)
-	if r.Log.Applied = 9; !LacksForScan(&r, from) {
+
+	r.Log.Applied = 9
+	if !LacksForScan(&r, from) {
 		t.Error("the scan does not wait for writes that were stored before it was requested")
 	}
-	if r.Log.Overlay.Written = 7; LacksForScan(&r, from) {
+
+	r.Log.Overlay.Written = 7
+	if LacksForScan(&r, from) {
 		t.Error("the scan waits for writes that were stored after it was requested")
 	}
-	if r.Log = (Log{}); LacksForScan(&r, from) {
+
+	r.Log = Log{}
+	if LacksForScan(&r, from) {
 		t.Error("the scan waits for writes that were wiped")
 	}
 }

@@ -2,5 +2,6 @@
 // returns the next State with the Effects that the node must carry out. It is pure: no clock, no disk, no network.
 // docs/internals/rules.md explains the invariants (I1 to I6) and rules (R1 and up) that the comments cite.
 //
-// In exported names, to "fill" is to rebuild a replica from a snapshot.
+// Read state.go and step.go first. A write then passes through write.go, leader.go, backup.go and disk.go, and gets its
+// response in serve.go.
 package replica

@@ -28,6 +28,7 @@ func CheckStep(before, after *State) error {
 func checkView(before, after *State) error {
 	v := after.View
 	changed := v != before.View
+	becameLearner := before.Standing != Learning && after.Standing == Learning
 
 	switch {
 	case before.Known && !after.Known:
@@ -38,7 +39,7 @@ func checkView(before, after *State) error {
 		return fmt.Errorf("view %+v is invalid on node %d: it must name two different nodes", v, after.Self)
 	case after.Learner != nil && v.Leader != after.Self:
 		return fmt.Errorf("R31: node %d fills a learner in view %+v, but only a leader may", after.Self, v)
-	case changed && v.Epoch <= before.View.Epoch && (before.Learning || !after.Learning):
+	case changed && v.Epoch <= before.View.Epoch && !becameLearner:
 		return fmt.Errorf("the view changed from %+v to %+v, but a new view must have a higher epoch", before.View, v)
 	case changed && after.LeaseUntil != 0:
 		return fmt.Errorf("R3: the replica kept its lease when it entered epoch %d, but a lease is valid for one epoch only", v.Epoch)
@@ -65,7 +66,7 @@ func checkLog(before, after *State) error {
 			old.Overlay.Written, log.Overlay.Written, old.Applied, log.Applied, old.Submitted, log.Submitted)
 	case log.Wiping < 0:
 		return fmt.Errorf("the number of wipes in flight is %d, but must not be negative", log.Wiping)
-	case after.Backing.Filling && !after.Backing.Staged && log.Submitted > 0:
+	case after.Backing.Receiving == InPlaceSnapshot && log.Submitted > 0:
 		return fmt.Errorf("R15: the log ends at LSN %d, but must be empty while a snapshot is being received in place", log.Submitted)
 	}
 

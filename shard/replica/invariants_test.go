@@ -59,7 +59,7 @@ func TestCheckStep(t *testing.T) {
 		{"was not wiped", idleBackup, func(b, _ *State) { b.Log.Submitted = 8 }},
 		{"was not wiped", idleBackup, func(_, a *State) { a.Log = Log{} }},
 		{"wipes in flight", idleBackup, func(_, a *State) { a.Log.Wiping = -1 }},
-		{"while a snapshot", idleBackup, func(_, a *State) { a.Backing.Filling = true }},
+		{"while a snapshot", idleBackup, func(_, a *State) { a.Backing.Receiving = InPlaceSnapshot }},
 
 		{"must be strictly increasing", idleBackup, func(_, a *State) {
 			a.Log.History = append(a.Log.History, shard.Position{Epoch: 1, LSN: 5})

@@ -172,59 +172,94 @@ func sendApplied(r *State, out []Effect) []Effect {
 		LSN: r.Log.Applied})
 }
 
-// watchBackup does the leader's periodic work. It reports an overdue ack to the lease session, asks where the backup's
-// log ends, and reports when a handover can proceed. It keeps a timer running while any of these tasks may become due.
+// watchBackup does the periodic work of a leader that has not restarted in its view. It reports an overdue ack to the
+// lease session, asks where the backup's log ends, and reports when a handover can proceed. It keeps a timer running
+// while any of these tasks may become due.
 func watchBackup(r *State, now int64, out []Effect) []Effect {
-	leading := &r.Leading
 	stream := &r.Stream
-	if !r.Known || r.View.Leader != r.Self || r.Restarted {
-		return out
+
+	if trackAck(r, now) {
+		out = append(out, notify(r, lateAckNotice(r)))
 	}
 
+	if needsPosition(r) && mayAsk(stream.AskedAt, now) && !awaitsSuffix(r, now) {
+		stream.AskedAt = now
+		stream.AskedIn = r.View.Epoch
+		out = append(out, Effect{Kind: SendAsk, To: r.View.Backup, Stream: stream.Number, Epoch: r.View.Epoch})
+	}
+
+	if r.Leading.Draining && isDrained(r) {
+		out = append(out, notify(r, shard.Drained))
+	}
+
+	if needsTick(r) {
+		out = setAlarm(r, out)
+	}
+
+	return out
+}
+
+// awaitsAck reports whether pending writes wait for the backup.
+func awaitsAck(r *State) bool {
+	needsAcks := r.View.InSync || r.Repair.AckRequired
+
+	return needsAcks && len(r.Leading.Pending) > 0 && r.Stream.PeerStored < r.Leading.Sequenced
+}
+
+// trackAck measures how long the leader has waited for the backup's next ack, and reports whether that is overdue.
+func trackAck(r *State, now int64) (overdue bool) {
+	leading := &r.Leading
 	gap := now - leading.LookedAt
 	leading.LookedAt = now
 
-	needsAcks := r.View.InSync || r.Repair.AckRequired
-	awaitsAck := len(leading.Pending) > 0 && stream.PeerStored < leading.Sequenced && needsAcks
 	switch {
-	case !awaitsAck:
+	case !awaitsAck(r):
 		leading.LateFrom = 0
 	case leading.LateFrom == 0:
 		leading.LateFrom = now
 	case gap > shard.PauseGap:
 		// This process was paused, and the ack may have arrived meanwhile. The pause does not count against the backup.
 		leading.LateFrom = min(now, leading.LateFrom+gap)
-	case now-leading.LateFrom <= r.Limits.StoredFor:
-		// The ack is not overdue yet.
-	case stream.Number == 0:
-		out = append(out, notify(r, shard.BackupCutOff))
-	case leading.BackupError == "":
-		out = append(out, notify(r, shard.BackupLate))
 	default:
-		out = append(out, notify(r, shard.BackupTimedOut))
+		return now-leading.LateFrom > r.Limits.StoredFor
 	}
 
-	needsPosition := stream.Number != 0 && !stream.Agreed && !r.Repair.Compared && r.Damage.Reason == ""
-	if needsPosition && mayAsk(stream.AskedAt, now) && !awaitsSuffix(r, now) {
-		stream.AskedAt = now
-		stream.AskedIn = r.View.Epoch
-		out = append(out, Effect{Kind: SendAsk, To: r.View.Backup, Stream: stream.Number, Epoch: r.View.Epoch})
+	return false
+}
+
+// lateAckNotice returns the notice that tells the lease session why an ack is overdue.
+func lateAckNotice(r *State) shard.Notice {
+	switch {
+	case r.Stream.Number == 0:
+		return shard.BackupCutOff
+	case r.Leading.BackupError != "":
+		return shard.BackupTimedOut
 	}
 
-	// Allow the handover only once no write is pending, and the backup's log is known to match the leader's up to the
-	// last write (rule R24).
-	idle := len(leading.Pending) == 0 && r.Log.Applied == leading.Sequenced
-	if leading.Draining && idle && stream.Agreed && stream.PeerStored >= leading.Sequenced {
-		out = append(out, notify(r, shard.Drained))
-	}
+	return shard.BackupLate
+}
 
-	appliedUnsent := stream.Agreed && stream.AppliedSent < r.Log.Applied
-	repairing := r.Repair.AckRequired || r.Repair.Compared || r.Learner != nil || r.Witness != nil
-	needsTick := appliedUnsent || awaitsAck || needsPosition || repairing || leading.Draining
-	if !r.Alarm && needsTick {
-		r.Alarm = true
-		out = append(out, Effect{Kind: SetAlarm})
-	}
+// needsPosition reports whether an intact leader has a stream on which the logs have not been compared.
+func needsPosition(r *State) bool {
+	compared := r.Stream.Agreed || r.Repair.Compared
 
-	return out
+	return r.Stream.Number != 0 && !compared && r.Damage.Reason == ""
+}
+
+// isDrained reports whether the backup may take over: no write is pending, and its log is known to match the leader's
+// up to the last write (rule R24).
+func isDrained(r *State) bool {
+	idle := len(r.Leading.Pending) == 0 && r.Log.Applied == r.Leading.Sequenced
+
+	return idle && r.Stream.Agreed && r.Stream.PeerStored >= r.Leading.Sequenced
+}
+
+// needsTick reports whether a leader has work that can become due through the passage of time alone.
+func needsTick(r *State) bool {
+	appliedUnsent := r.Stream.Agreed && r.Stream.AppliedSent < r.Log.Applied
+	watchesBackup := awaitsAck(r) || needsPosition(r) || r.Leading.Draining
+	repairs := r.Repair.AckRequired || r.Repair.Compared
+	hasThirdNode := r.Learner != nil || r.Witness != nil
+
+	return appliedUnsent || watchesBackup || repairs || hasThirdNode
 }

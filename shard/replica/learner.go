@@ -1,6 +1,10 @@
 package replica
 
-import "tandem/shard"
+import (
+	"time"
+
+	"tandem/shard"
+)
 
 // Learner is a leader's progress in filling the replica that will replace its backup. The learner is sent only writes
 // that the leader has applied, and no request waits for it (rule R31). This state is discarded when the epoch ends.
@@ -39,14 +43,14 @@ type LearnerStream struct {
 }
 
 const (
-	// StallFor is the default of Limits.StallFor, in ns.
-	StallFor = 30 * second
+	// StallFor is the default of Limits.StallFor.
+	StallFor = int64(30 * time.Second)
 
 	// A cutover is prepared once the learner is at most nearLearner * Limits.NearEnd writes behind. The limit cannot
 	// be much lower: on a busy shard, the learner always lacks the writes of one round trip, up to MaxPending.
 	nearLearner = 4
 
-	delayedAfter = 3 * second // ns after which status output explains a move that does not advance
+	delayedAfter = int64(3 * time.Second) // time after which status output explains a move that does not advance
 )
 
 // onLearnerNamed makes a leader begin to fill a learner.

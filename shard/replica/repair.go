@@ -1,6 +1,10 @@
 package replica
 
-import "tandem/shard"
+import (
+	"time"
+
+	"tandem/shard"
+)
 
 // compareLogs handles the backup's report of where its log ends (rule R15). The log of an in-sync backup must be a
 // prefix of the leader's, and contain every write that may have been acknowledged. If it fails either test, the backup
@@ -205,20 +209,13 @@ func releaseRepairTurn(r *State, out []Effect) []Effect {
 func advanceRepair(r *State, now int64, out []Effect) []Effect {
 	repair := &r.Repair
 
-	mayLead := r.Known && r.View.Leader == r.Self && !r.Restarted && now >= r.FreeFrom && r.Damage.Reason == ""
-	if !mayLead || r.View.InSync || !repair.Compared || repair.Busy || repair.Blocked {
+	mayLead := !r.Restarted && now >= r.FreeFrom && r.Damage.Reason == ""
+	maySend := repair.Compared && !repair.Busy && !repair.Blocked
+	if r.View.InSync || !mayLead || !maySend {
 		return out
 	}
-
-	switch postponed := repair.RetryAt > 0; {
-	case postponed && now < repair.RetryAt:
-		return out
-	case postponed && r.Witness != nil && !isWitnessAway(r, now):
-		// The backup may never have room for a snapshot. A new stream uses the witness's entries (rule R77).
-		repair.RetryAt = now + retrySnapshotAfter
-		return append(out, Effect{Kind: BreakStream, To: r.View.Backup, Stream: r.Stream.Number})
-	case postponed:
-		return startSnapshot(r, now, out)
+	if repair.RetryAt > 0 {
+		return retrySnapshot(r, now, out)
 	}
 
 	// Wait until the backup has acked the repair data sent so far. The wait needs no timeout, because the connection
@@ -229,36 +226,72 @@ func advanceRepair(r *State, now int64, out []Effect) []Effect {
 
 	// Shards take turns to send repair data, but the final entries of a repair are sent out of turn. To keep that burst
 	// small, it may have no more entries than the previous chunk had (rule R17).
-	maxTail := min(r.Limits.NearEnd, repair.LastChunk)
 	lag := r.Log.Applied - min(repair.Sent, r.Log.Applied)
-	if lag <= maxTail {
+	nearEnd := lag <= min(r.Limits.NearEnd, repair.LastChunk)
+	if nearEnd {
 		repair.CatchUp = CatchUp{}
 	}
 
 	if !repair.AckRequired {
-		if lag > maxTail {
+		if !nearEnd {
 			return sendRepair(r, r.Log.Applied, false, now, out)
 		}
-
-		// Do not begin the readmission during the backoff, or without a lease: a backup that grants no lease is not
-		// healthy enough.
-		if now < r.Backoff.Until || now >= r.LeaseUntil {
+		if !mayReadmit(r, now) {
 			return out
 		}
-		// The new epoch would remove the learner, so a backup that keeps failing could never be replaced (rule R37).
-		keepsFailing := r.Backoff.Delay > 0 && r.Backoff.Until > 0
-		replaced := keepsFailing && r.Learner != nil && LearnerBlocked(r) == "" && !isWitnessAway(r, now)
-		if replaced || awaitsSuffix(r, now) {
-			return out
-		}
-
-		repair.AckRequired = true
-		repair.Barrier = r.Leading.Sequenced
-		if r.Witness != nil { // send the pending writes to the backup too, since the witness may be down (rule R48)
-			repair.Barrier = r.Log.Submitted
-		}
-		out = append(out, notify(r, shard.AckRequired))
+		out = setBarrier(r, out)
 	}
+
+	return finishRepair(r, now, out)
+}
+
+// retrySnapshot sends a snapshot again that the backup has postponed, once it is time to (rule R57).
+func retrySnapshot(r *State, now int64, out []Effect) []Effect {
+	if now < r.Repair.RetryAt {
+		return out
+	}
+
+	// The backup may never have room for a snapshot. A new stream uses the witness's entries instead (rule R77).
+	if r.Witness != nil && !isWitnessAway(r, now) {
+		r.Repair.RetryAt = now + retrySnapshotAfter
+		return append(out, Effect{Kind: BreakStream, To: r.View.Backup, Stream: r.Stream.Number})
+	}
+
+	return startSnapshot(r, now, out)
+}
+
+// mayReadmit reports whether the readmission of a backup that has nearly caught up may begin.
+func mayReadmit(r *State, now int64) bool {
+	backsOff := now < r.Backoff.Until
+	grantsLeases := now < r.LeaseUntil // a backup that grants none is not healthy enough
+	if backsOff || !grantsLeases {
+		return false
+	}
+
+	// The new epoch would remove the learner, so a backup that keeps failing could never be replaced (rule R37).
+	keepsFailing := r.Backoff.Delay > 0 && r.Backoff.Until > 0
+	hasSuccessor := r.Learner != nil && LearnerBlocked(r) == "" && !isWitnessAway(r, now)
+	replaced := keepsFailing && hasSuccessor
+
+	return !replaced && !awaitsSuffix(r, now)
+}
+
+// setBarrier begins the readmission: it fixes the LSN at which the repair ends.
+func setBarrier(r *State, out []Effect) []Effect {
+	repair := &r.Repair
+	repair.AckRequired = true
+	repair.Barrier = r.Leading.Sequenced
+	if r.Witness != nil { // send the pending writes to the backup too, since the witness may be down (rule R48)
+		repair.Barrier = r.Log.Submitted
+	}
+
+	return append(out, notify(r, shard.AckRequired))
+}
+
+// finishRepair sends the entries up to the barrier, opens the stream for new writes, and reports when the backup has
+// caught up. The report is repeated until the view changes.
+func finishRepair(r *State, now int64, out []Effect) []Effect {
+	repair := &r.Repair
 
 	switch {
 	case repair.Sent < repair.Barrier && r.Log.Applied >= repair.Barrier:
@@ -344,9 +377,9 @@ const (
 	urgentAfter   = 2 // a repair gets priority once it has been too slow for this many rounds in a row
 	throttleAfter = 5 // new writes are throttled once the repair has been too slow for this many rounds in a row
 
-	// ThrottleFor is the interval in ns at which a throttled shard lets its new writes through. At most MaxPending
+	// ThrottleFor is the interval at which a throttled shard lets its new writes through. At most MaxPending
 	// writes pass each time, few enough for the repair to send in a few chunks.
-	ThrottleFor = 20 * 1000 * 1000
+	ThrottleFor = int64(20 * time.Millisecond)
 )
 
 // trackCatchUp counts a repair chunk that was sent. At the end of a round of chunks, it records whether the repair

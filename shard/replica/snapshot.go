@@ -16,14 +16,10 @@ const takingOver = "it is taking over with the witness's writes"
 // occupied is the reason that a backup gives for postponing a snapshot while its node stages another.
 const occupied = "it is receiving the snapshot of another shard"
 
-// Incoming is the state of the snapshot that a backup or a learner is receiving.
+// Incoming is what has arrived of the snapshot that a backup or a learner is receiving.
+//
+// Invariant: it is zero unless Backing.Receiving is InPlaceSnapshot or StagedSnapshot.
 type Incoming struct {
-	// Filling means that a snapshot is being received, and Staged that it goes into a staged copy (rule R57).
-	//
-	// Invariant: while a snapshot is received in place, the log is empty, so that a partial snapshot is never taken for
-	// a complete replica (rule R15).
-	Filling, Staged bool
-
 	ProgressAt     int64         // when its last chunk arrived
 	Filled         []shard.Entry // the part of its request-id window that has arrived
 	Received, Sent shard.Digest  // digests of its users: as received here, and as sent by the leader
@@ -32,15 +28,17 @@ type Incoming struct {
 
 // oldCopy describes the data that a snapshot would replace, given the number of better copies.
 func oldCopy(r *State, better int) shard.Stake {
-	return shard.Stake{Better: better, Empty: r.Log.Submitted == 0, Disputed: r.Scrub.Dispute != "" && !r.Learning}
+	disputed := r.Scrub.Dispute != "" && r.Standing != Learning
+
+	return shard.Stake{Better: better, Empty: r.Log.Submitted == 0, Disputed: disputed}
 }
 
 // MustStage reports whether the snapshot that e begins must be received beside the replica's data. The leader has a
 // better copy. A learner could also count on an in-sync backup, until learners began to replace other backups too.
 // A witness is filled in place, because a swap would drop its suffix (rule R96).
 func MustStage(r *State, e *Event) bool {
-	better := shard.Copies(true, r.Learning && !e.Features.Recovery)
-	return e.Features.SafeRepair && !keeps(r) && shard.FateOf(oldCopy(r, better)) == shard.Keep
+	better := shard.Copies(true, r.Standing == Learning && !e.Features.Recovery)
+	return e.Features.SafeRepair && !isWitness(r) && shard.FateOf(oldCopy(r, better)) == shard.Keep
 }
 
 // clearLog empties the log of a replica whose data is about to be deleted or replaced.
@@ -48,14 +46,9 @@ func clearLog(l *Log) {
 	*l = Log{DiskError: l.DiskError, Wiping: l.Wiping + 1, Unstaging: l.Unstaging}
 }
 
-func isSnapshotEvent(kind EventKind) bool {
-	return kind == SnapshotBegun || kind == SnapshotCame || kind == SnapshotSummed || kind == SnapshotEnded ||
-		kind == SnapshotRead
-}
-
 // onSnapshotEvent receives the next part of the leader's snapshot, or the result of reading it back.
 func onSnapshotEvent(r *State, e *Event, out []Effect) []Effect {
-	inOrder := e.Kind == SnapshotBegun || (r.Backing.Filling && r.Backing.End == nil)
+	inOrder := e.Kind == SnapshotBegun || (ReceivesSnapshot(r) && r.Backing.End == nil)
 	expected := fromLeader(r, e) && r.Known && !r.View.InSync && inOrder
 	if !expected && e.Kind != SnapshotRead {
 		return out
@@ -89,7 +82,7 @@ func onSnapshotEvent(r *State, e *Event, out []Effect) []Effect {
 func beginSnapshot(r *State, e *Event, out []Effect) []Effect {
 	out = abandonSnapshot(r, out)
 	r.Backing.LeaderApplied = 0
-	r.Backing.Matched = false
+	r.Backing.Receiving = NothingYet
 
 	switch {
 	case shard.FateOf(oldCopy(r, 2)) == shard.Keep:
@@ -102,13 +95,14 @@ func beginSnapshot(r *State, e *Event, out []Effect) []Effect {
 		return append(out, postpone(r, noRoom(e.Snapshot.Bytes-e.Snapshot.Room)))
 	case !MustStage(r, e):
 		clearLog(&r.Log)
-		r.Backing.Incoming = Incoming{Filling: true}
+		r.Backing.Receiving = InPlaceSnapshot
 		return append(out, Effect{Kind: Wipe})
 	case e.Snapshot.Occupied:
 		return append(out, postpone(r, occupied))
 	}
 
-	r.Backing.Incoming = Incoming{Filling: true, Staged: true, ProgressAt: e.Now}
+	r.Backing.Receiving = StagedSnapshot
+	r.Backing.ProgressAt = e.Now
 
 	return append(out, Effect{Kind: Stage})
 }
@@ -125,14 +119,16 @@ func postpone(r *State, reason string) Effect {
 
 // abandonSnapshot deletes what has arrived of an unfinished snapshot, if there is one.
 func abandonSnapshot(r *State, out []Effect) []Effect {
-	incoming := r.Backing.Incoming
-	r.Backing.Incoming = Incoming{}
+	b := &r.Backing
+	b.Incoming = Incoming{}
 
-	switch {
-	case incoming.Staged:
+	switch b.Receiving {
+	case StagedSnapshot:
+		b.Receiving = NothingYet
 		r.Log.Unstaging++
 		return append(out, Effect{Kind: Unstage})
-	case incoming.Filling:
+	case InPlaceSnapshot:
+		b.Receiving = NothingYet
 		r.Log.Wiping++
 		return append(out, Effect{Kind: Wipe})
 	}
@@ -140,23 +136,31 @@ func abandonSnapshot(r *State, out []Effect) []Effect {
 	return out
 }
 
+// forgetSnapshot ends the state of receiving a snapshot. The caller deals with the data on the disk.
+func forgetSnapshot(b *Backing) {
+	b.Receiving = NothingYet
+	b.Incoming = Incoming{}
+}
+
 // receiveChunk stores a chunk of a snapshot's users or events. A staged snapshot yields before the disk is full.
 func receiveChunk(r *State, e *Event, out []Effect) []Effect {
 	b := &r.Backing
-	if (b.Staged || e.Snapshot.Optional) && e.Snapshot.Room < 0 {
+	staged := b.Receiving == StagedSnapshot
+	if (staged || e.Snapshot.Optional) && e.Snapshot.Room < 0 {
 		return append(abandonSnapshot(r, out), postpone(r, noRoom(-e.Snapshot.Room)))
 	}
 
 	b.ProgressAt = e.Now
 	b.Received = shard.AddDigests(b.Received, shard.DigestOf(e.Snapshot.Records))
 
-	return append(out, Effect{Kind: PersistRecords, Staged: b.Staged, Records: e.Snapshot.Records, Entries: e.Entries})
+	return append(out, Effect{Kind: PersistRecords, Staged: staged, Records: e.Snapshot.Records, Entries: e.Entries})
 }
 
 // endSnapshot checks a snapshot's users against the leader's count and checksum, and then has the node read them back
 // from its disk (rule R27). It also returns the fate of the data that the snapshot replaces.
 func endSnapshot(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
 	b := &r.Backing
+	staged := b.Receiving == StagedSnapshot
 	if got, want := b.Received, b.Sent; e.Snapshot.Summed && got != want {
 		return rejectSnapshot(r, fmt.Sprintf("received %d records with checksum %x, expected %d with checksum %x",
 			got.Users, got.Checksum, want.Users, want.Checksum), out), shard.Keep
@@ -166,10 +170,10 @@ func endSnapshot(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
 	b.ProgressAt = e.Now
 	b.Filled = append(b.Filled, e.Entries...)
 	if e.LSN == 0 && len(e.Entries) > 0 {
-		return append(out, Effect{Kind: PersistWindow, Staged: b.Staged, Entries: e.Entries}), shard.Keep
+		return append(out, Effect{Kind: PersistWindow, Staged: staged, Entries: e.Entries}), shard.Keep
 	}
 
-	if b.Staged { // it counts only after the swap, so its position can be read back with the rest
+	if staged { // it counts only after the swap, so its position can be read back with the rest
 		out = persistPosition(e, true, out)
 	}
 	b.End = e
@@ -178,7 +182,7 @@ func endSnapshot(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
 	}
 	r.ReadBacks++
 
-	return append(out, Effect{Kind: ReadBack, Staged: b.Staged, Serial: r.ReadBacks}), shard.Keep
+	return append(out, Effect{Kind: ReadBack, Staged: staged, Serial: r.ReadBacks}), shard.Keep
 }
 
 // AwaitsReadBack reports whether a replica still needs the result of the ReadBack effect with the given serial.
@@ -206,8 +210,9 @@ func onSnapshotRead(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
 		return out, fate
 	}
 
-	if !b.Staged && !keeps(r) { // a wipe would leave the damaged files in use, but only that spares a suffix
-		b.Incoming = Incoming{}
+	// A wipe would leave the damaged files in use, so drop them, unless they also hold a witness's suffix.
+	if b.Receiving == InPlaceSnapshot && !isWitness(r) {
+		forgetSnapshot(b)
 		out = dropCopy(r, false, out)
 	}
 
@@ -217,7 +222,7 @@ func onSnapshotRead(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
 // rejectSnapshot abandons a snapshot with an error that makes the leader open a new stream.
 func rejectSnapshot(r *State, reason string, out []Effect) []Effect {
 	rejection := streamError(r, r.Backing.Upstream, shard.Unavailable, "snapshot rejected: "+reason)
-	if !keeps(r) {
+	if !isWitness(r) {
 		r.Backing.Upstream = nil
 	}
 
@@ -238,11 +243,11 @@ func persistPosition(e *Event, staged bool, out []Effect) []Effect {
 // completeSnapshot makes the received snapshot the replica's data. In place, the log position is written last, so
 // that an interrupted snapshot can be recognized.
 func completeSnapshot(r *State, aside bool, worth Worth, out []Effect) []Effect {
-	b := &r.Backing
-	done, e := b.Incoming, b.End
-	b.Incoming = Incoming{}
+	e := r.Backing.End
+	staged := r.Backing.Receiving == StagedSnapshot
+	forgetSnapshot(&r.Backing)
 
-	if done.Staged {
+	if staged {
 		clearLog(&r.Log)
 		out = append(out, Effect{Kind: Swap, LSN: e.LSN, Aside: aside, Worth: worth})
 	} else {
@@ -264,10 +269,6 @@ func watchStaging(r *State, now int64, out []Effect) []Effect {
 	if quiet := now - r.Backing.ProgressAt; quiet > r.Limits.StallFor || quiet > second && r.Stream.Number == 0 {
 		return append(abandonSnapshot(r, out), postpone(r, "the snapshot made no progress"))
 	}
-	if r.Alarm {
-		return out
-	}
-	r.Alarm = true
 
-	return append(out, Effect{Kind: SetAlarm})
+	return setAlarm(r, out)
 }

@@ -59,7 +59,7 @@ func TestAStagedSnapshotEndsWithoutHarm(t *testing.T) {
 	} {
 		r, _ := drive(askedBackup(), begin, someUsers)
 		r, effects := drive(r, e)
-		if count(effects, Unstage) != 1 || count(effects, Wipe)+count(effects, Swap) != 0 || r.Backing.Filling ||
+		if count(effects, Unstage) != 1 || count(effects, Wipe)+count(effects, Swap) != 0 || ReceivesSnapshot(&r) ||
 			r.Log.Applied != 7 {
 			t.Errorf("%s: got effects %+v and LSN %d, want only the staged copy deleted", name, effects, r.Log.Applied)
 		}
@@ -219,7 +219,7 @@ func TestAHealingLeavesTheHeadroom(t *testing.T) {
 		for _, events := range [][]Event{{first}, {begin, chunk}} {
 			empty := askedBackup()
 			empty.Log = Log{}
-			if r, effects := drive(empty, events...); r.Backing.Filling == optional {
+			if r, effects := drive(empty, events...); ReceivesSnapshot(&r) == optional {
 				t.Errorf("optional %t: got the effects %+v", optional, effects)
 			}
 		}

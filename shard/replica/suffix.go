@@ -44,9 +44,6 @@ type Arrival struct {
 	At  int64
 }
 
-// keeps reports whether this node is the witness in the current view.
-func keeps(r *State) bool { return r.View.Witness.Named > 0 && r.View.Witness.Node == r.Self }
-
 // HasUnusedSuffix reports whether this node is a former witness whose suffix will be deleted on SuffixDropDue.
 func HasUnusedSuffix(r *State) bool { return r.Keeping != nil && r.Keeping.EndedAt > 0 }
 
@@ -54,7 +51,7 @@ func HasUnusedSuffix(r *State) bool { return r.Keeping != nil && r.Keeping.Ended
 // deleted once a view shows that the assignment it was stored for (Witness.Named) has ended (rule R42). first means
 // that this is the first view that the process has learned.
 func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
-	if r.Keeping == nil && keeps(r) {
+	if r.Keeping == nil && isWitness(r) {
 		r.Keeping = &Keeping{}
 	}
 	k := r.Keeping
@@ -65,7 +62,7 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 	k.Sealed = false
 	k.Closed = first
 	k.Fetcher = nil
-	if keeps(r) && k.Named == r.View.Witness.Named {
+	if isWitness(r) && k.Named == r.View.Witness.Named {
 		return out
 	}
 
@@ -74,7 +71,7 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 	// leaders need this node's Raft vote.
 	stored := k.Suffix.Named > 0
 	nothingElse := r.Log.Submitted == 0 && r.Damage.Reason == ""
-	if stored && nothingElse && !keeps(r) && !HasRole(r) {
+	if stored && nothingElse && !isWitness(r) && !HasRole(r) {
 		k.EndedAt = cmp.Or(k.EndedAt, now)
 		return out
 	}
@@ -84,7 +81,7 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 	switch {
 	case !stored:
 		return out
-	case nothingElse && !keeps(r):
+	case nothingElse && !isWitness(r):
 		r.Copy = CopyEmpty
 		return dropCopy(r, aside, out)
 	}
@@ -120,7 +117,7 @@ func onSuffixEvent(r *State, e *Event, out []Effect) []Effect {
 		r.Copy = CopyEmpty
 		return out
 	}
-	if e.Epoch != r.View.Epoch || !keeps(r) {
+	if e.Epoch != r.View.Epoch || !isWitness(r) {
 		return out
 	}
 
@@ -149,7 +146,7 @@ func onSuffixEvent(r *State, e *Event, out []Effect) []Effect {
 // whole log of this epoch's leader (rule R45).
 func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 	k := r.Keeping
-	if !keeps(r) || !fromLeader(r, e) || k.Sealed || k.Closed || r.Damage.Reason != "" {
+	if !isWitness(r) || !fromLeader(r, e) || k.Sealed || k.Closed || r.Damage.Reason != "" {
 		return out
 	}
 
@@ -190,7 +187,7 @@ func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	if n := len(k.Arrivals); n == 0 || e.Now-k.Arrivals[n-1].At >= second {
-		k.Arrivals = append(k.Arrivals[max(0, n-shard.RememberFor/second):], Arrival{LSN: e.LSN, At: e.Now})
+		k.Arrivals = append(k.Arrivals[max(0, n-rememberSeconds):], Arrival{LSN: e.LSN, At: e.Now})
 	}
 	k.Suffix = s
 	k.Submitted++
@@ -219,8 +216,8 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 		b.Upstream = b.Asked
 		b.UpstreamEpoch = r.View.Epoch
 		b.Asked = nil
-		b.Matched = false
 		out = abandonSnapshot(r, out)
+		b.Receiving = NothingYet
 		if failure == "" {
 			out = append(out, Effect{Kind: SendPosition, Caller: b.Upstream, Epoch: r.View.Epoch, LSN: k.Suffix.End})
 		}
@@ -236,7 +233,7 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 
 	// Report how old the request ids are (see Ages). The last MaxPending entries may be uncommitted, so their ids are
 	// never reported as expiring (rule R18).
-	ages := make([]uint64, shard.RememberFor/second+1)
+	ages := make([]uint64, rememberSeconds+1)
 	for i := range ages {
 		for _, a := range k.Arrivals {
 			if a.At+shard.RememberFor <= now+int64(i)*second {

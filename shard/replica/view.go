@@ -8,25 +8,27 @@ func onView(r *State, e *Event, out []Effect) []Effect {
 		return out
 	}
 
-	if keeps(r) && e.Learnt.View.Epoch == r.View.Epoch { // it becomes the learner too, and keeps its stream and its seal
+	// A witness that becomes the learner too keeps its stream and its seal.
+	if isWitness(r) && e.Learnt.View.Epoch == r.View.Epoch {
 		out = leaveView(r, e.Learnt, out)
+		r.Standing = standingIn(r, e.Learnt)
 		r.View = e.Learnt.View
-		r.Learning = true
-		r.Verified = false
 		return out
 	}
 
 	first := !r.Known
-	r.Stores, r.Tenure = e.Learnt.Stores, e.Learnt.Tenure
+	r.Stores = e.Learnt.Stores
+	r.Tenure = e.Learnt.Tenure
 	r.Worth = worthOfFormer(r)
 	if HasRole(r) {
-		r.Superseded = r.View.InSync || r.Learning
+		r.Superseded = r.View.InSync || r.Standing == Learning
 	}
-	if k := r.Keeping; k != nil && (first || keeps(r)) {
+	if k := r.Keeping; k != nil && (first || isWitness(r)) {
 		k.Aside = e.Features.Recovery && suffixFate(r, e.Learnt.View) == shard.SetAside
 	}
 	out = leaveView(r, e.Learnt, out)
 	out = applyView(r, e.Learnt, e.Now, out)
+	resumeInquiry(r)
 	r.Leading.Inherited = e.Features.Healing && r.Witness != nil && (r.Restarted || r.Leading.Inherited)
 	out = adjustSuffix(r, first, e.Now, out)
 	out = adjustCopy(r, e, out)
@@ -47,10 +49,11 @@ func isNewView(r *State, next *NewView) bool {
 // new leader assigns LSNs starting after the last entry that it submitted to its disk as backup (rule R10).
 func applyView(r *State, next *NewView, now int64, out []Effect) []Effect {
 	v := next.View
-	wasLeader := r.Known && r.View.Leader == r.Self
+	wasLeader := leads(r)
 	isLeader := v.Leader == r.Self
-	neededBackup := r.View.InSync || r.Repair.AckRequired
+	pending := r.Leading.Pending
 
+	neededBackup := r.View.InSync || r.Repair.AckRequired
 	switch {
 	case v.InSync:
 		r.Backoff.SyncedAt = now
@@ -58,62 +61,13 @@ func applyView(r *State, next *NewView, now int64, out []Effect) []Effect {
 		backOff(&r.Backoff, r.Limits.BackoffLeast, r.View.InSync, now)
 	}
 
-	// The state of the stream is kept only if the view change readmits the backup. After any other change, the two
-	// replicas' logs must be compared again.
-	readmitted := r.Known && wasLeader == isLeader && !r.View.InSync && v.InSync && r.View.Backup == v.Backup &&
-		!r.Learning && !shard.Witnessed(r.View)
-	if !readmitted {
-		r.Stream = Stream{Number: r.Stream.Number, AskedIn: r.Stream.AskedIn, Sent: r.Stream.Sent}
-		r.Backing = Backing{}
-	}
+	resetRoles(r, v)
+	forgetWitness(r, v)
+	r.Standing = standingIn(r, next)
+	enterView(r, next, now)
 
-	pending := r.Leading.Pending
-	if wasLeader != isLeader {
-		r.Stream = Stream{Number: r.Stream.Number}
-		r.Cache = Cache{Size: r.Cache.Size}
-		r.Leading = Leading{}
-	}
-
-	// After a view with a witness, compare the logs again before serving. Since it caught up, the backup may have
-	// fetched a write from the witness that the leader has abandoned (rule R48).
-	mayDiffer := shard.Witnessed(r.View) || r.Leading.Uncompared
-	r.Leading.Uncompared = isLeader && v.InSync && mayDiffer
-	if v.Witness != r.View.Witness {
-		r.Leading.WitnessLateFrom = 0
-	}
-
-	// Once the witness is released, the writes that this backup fetched from it may be on no other disk. So they no
-	// longer count as Shared (rule R44).
-	if !isLeader && shard.Witnessed(r.View) && v.Witness != r.View.Witness {
-		r.Log.Shared = 0
-	}
-
-	r.View = v
-	r.Known = true
-	r.Learning = next.Learning
-	r.Restarted = next.Restarted
-	r.Doubtful = r.Doubtful && next.Doubtful // the lease session may have yet to get LogsCompared
-	r.FreeFrom = next.FreeFrom
-	r.LeaseUntil = 0 // a lease is valid for one epoch (rule R3)
-	r.CompleteSince = now
-	r.Repair = Repair{}
-	r.Witness = nil
-	if isLeader && shard.Witnessed(v) {
-		r.Witness = &WitnessStream{Name: next.Witness, Since: now}
-	}
-	r.Leading.Draining = false
-	r.Leading.BackupError = ""
-	r.Leading.LateFrom = 0
-	staysVerified := r.Verified && !next.Learning
-	r.Verified = staysVerified || (isLeader && !next.Restarted)
-
-	rejection := shard.Reply{Refusal: shard.Unavailable, Reason: "the shard's view (its replicas' roles) has changed"}
-	switch {
-	case !HasRole(r):
-		rejection.Reason = "the shard has moved to another node"
-	case !isLeader:
-		rejection = shard.Reply{Refusal: shard.NotLeader, Reason: r.Peer + " leads the shard"}
-	}
+	// No held-back response outlasts its view, because a lease of the next one says nothing about its read.
+	rejection := rejectionAfterView(r)
 	for _, w := range r.Waiting {
 		out = append(out, Effect{Kind: Answer, Caller: w.Caller, Reply: rejection})
 	}
@@ -131,18 +85,81 @@ func applyView(r *State, next *NewView, now int64, out []Effect) []Effect {
 		}
 	}
 
-	// If the leader asked where this log ends before this replica knew the leader's epoch, respond now. A replica
-	// without a role keeps the request waiting, because it may still become the learner in this epoch.
-	if r.Inquiry.LaterEpoch == v.Epoch && (v.Backup == r.Self || keeps(r)) {
-		r.Backing.Asked = r.Inquiry.Later
-	}
-	roleKnown := r.Inquiry.LaterEpoch == v.Epoch && (HasRole(r) || keeps(r))
-	if r.Inquiry.LaterEpoch < v.Epoch || roleKnown {
-		r.Inquiry.Later = nil
-		r.Inquiry.LaterEpoch = 0
+	return out
+}
+
+// resetRoles discards the state of the roles that does not hold in the next view, v (rule R59).
+func resetRoles(r *State, v shard.View) {
+	keepsRole := leads(r) == (v.Leader == r.Self)
+
+	// The state of the stream is kept only if the view change readmits the backup. After any other change, the two
+	// replicas' logs must be compared again.
+	samePair := r.Known && keepsRole && r.View.Backup == v.Backup
+	wasPlainRepair := !r.View.InSync && r.Standing != Learning && !shard.Witnessed(r.View)
+	readmitted := samePair && wasPlainRepair && v.InSync
+	if !readmitted {
+		r.Stream = Stream{Number: r.Stream.Number, AskedIn: r.Stream.AskedIn, Sent: r.Stream.Sent}
+		r.Backing = Backing{}
 	}
 
-	return out
+	if !keepsRole {
+		r.Stream = Stream{Number: r.Stream.Number}
+		r.Cache = Cache{Size: r.Cache.Size}
+		r.Leading = Leading{}
+	}
+
+	r.Repair = Repair{}
+	r.Leading.Draining = false
+	r.Leading.BackupError = ""
+	r.Leading.LateFrom = 0
+}
+
+// forgetWitness discards what a replica knows through the current view's witness and cannot rely on in the next, v.
+func forgetWitness(r *State, v shard.View) {
+	isLeader := v.Leader == r.Self
+
+	// After a view with a witness, compare the logs again before serving. Since it caught up, the backup may have
+	// fetched a write from the witness that the leader has abandoned (rule R48).
+	mayDiffer := shard.Witnessed(r.View) || r.Leading.Uncompared
+	r.Leading.Uncompared = isLeader && v.InSync && mayDiffer
+	r.Witness = nil
+	if v.Witness == r.View.Witness {
+		return
+	}
+	r.Leading.WitnessLateFrom = 0
+
+	// Once the witness is released, the writes that this backup fetched from it may be on no other disk. So they no
+	// longer count as Shared (rule R44).
+	if !isLeader && shard.Witnessed(r.View) {
+		r.Log.Shared = 0
+	}
+}
+
+// enterView makes the next view the current one.
+func enterView(r *State, next *NewView, now int64) {
+	v := next.View
+
+	r.View = v
+	r.Known = true
+	r.Restarted = next.Restarted
+	r.FreeFrom = next.FreeFrom
+	r.LeaseUntil = 0 // a lease is valid for one epoch (rule R3)
+	r.CompleteSince = now
+	if v.Leader == r.Self && shard.Witnessed(v) {
+		r.Witness = &WitnessStream{Name: next.Witness, Since: now}
+	}
+}
+
+// rejectionAfterView returns the response to a request that the change to the current view has interrupted.
+func rejectionAfterView(r *State) shard.Reply {
+	switch {
+	case !HasRole(r):
+		return shard.Reply{Refusal: shard.Unavailable, Reason: "the shard has moved to another node"}
+	case !leads(r):
+		return shard.Reply{Refusal: shard.NotLeader, Reason: r.Peer + " leads the shard"}
+	}
+
+	return shard.Reply{Refusal: shard.Unavailable, Reason: "the shard's view (its replicas' roles) has changed"}
 }
 
 // backOff records that the backup was dropped from the view. The first few times, the backup may be readmitted
@@ -231,6 +248,12 @@ func recordLink(r *State, e *Event) {
 
 // HasRole reports whether a replica is known to be its shard's leader, backup or learner.
 func HasRole(r *State) bool { return r.Known && (r.View.Leader == r.Self || r.View.Backup == r.Self) }
+
+// leads reports whether a replica is known to be its shard's leader.
+func leads(r *State) bool { return r.Known && r.View.Leader == r.Self }
+
+// isWitness reports whether this node is the witness in the current view.
+func isWitness(r *State) bool { return r.View.Witness.Named > 0 && r.View.Witness.Node == r.Self }
 
 // notHere reports whether this node certainly cannot serve the shard.
 func notHere(r *State) bool {

@@ -94,7 +94,7 @@ func (w *simWorld) orphaned(s int) bool {
 	lost := 0
 	for _, n := range w.nodes {
 		r := n.replicas[s]
-		if !n.up || r == nil || !replica.HasRole(r) || r.Learning || r.Damage.Reason == "" {
+		if !n.up || r == nil || !replica.HasRole(r) || r.Standing == replica.Learning || r.Damage.Reason == "" {
 			continue
 		}
 		lost++

@@ -94,7 +94,7 @@ func (w *simWorld) checkCutover(m *simMove) {
 
 // checkReplicaStep checks a replica's step against the moves in progress.
 func (w *simWorld) checkReplicaStep(n *simNode, before, r *replica.State, out []replica.Effect) {
-	if before.Known && !before.Restarted && r.Restarted && !r.Doubtful { // a doubtful one has restarted
+	if before.Known && !before.Restarted && r.Restarted && !replica.IsDoubtful(r) { // a doubtful one has restarted
 		w.fail("R36: node %d considers itself a restarted leader of shard %d, but has not restarted", n.number, r.Shard)
 	}
 	if r.Learner != nil && w.moveIn(r.Shard, r.View.Epoch) == nil {
@@ -107,7 +107,7 @@ func (w *simWorld) checkReplicaStep(n *simNode, before, r *replica.State, out []
 
 	for k := range out {
 		switch {
-		case out[k].Kind == replica.SendPosition && r.Learning && out[k].OfCopy == shard.Witnessed(r.View):
+		case out[k].Kind == replica.SendPosition && r.Standing == replica.Learning && out[k].OfCopy == shard.Witnessed(r.View):
 			w.moveIn(r.Shard, r.View.Epoch).compared = true
 		case out[k].Kind == replica.Drop:
 			w.atTrigger(copyDropped, n.number, r.View.Leader)

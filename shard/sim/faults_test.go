@@ -229,7 +229,8 @@ func (w *simWorld) healthy() bool {
 			}
 
 			other := w.nodes[w.peerOf(n, s)].replicas[s]
-			if replica.HasRole(r) && !r.Learning && (!r.View.InSync || r.View.Leader != n.number && !r.Verified ||
+			unverified := r.Standing == replica.Unverified || r.Standing == replica.Doubtful
+			if replica.HasRole(r) && r.Standing != replica.Learning && (!r.View.InSync || r.View.Leader != n.number && unverified ||
 				other == nil || r.View != other.View || w.plan.movable && r.View != w.newest().Views[s]) {
 				return false
 			}

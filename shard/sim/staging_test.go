@@ -21,12 +21,12 @@ func (w *simWorld) repairsSafely(n *simNode) bool {
 // short of room now and then.
 func (w *simWorld) describeRoom(n *simNode, e *replica.Event) {
 	e.Snapshot.Room = 1 << 40
-	e.Snapshot.Optional = n.replicas[e.Shard].Learning && n.service.State.Topology.Operation.Healing
+	e.Snapshot.Optional = n.replicas[e.Shard].Standing == replica.Learning && n.service.State.Topology.Operation.Healing
 	if n.cramped || w.recovery == nil && w.seed%8 == 4 && !w.loadEnded && w.files.IntN(8) == 0 {
 		e.Snapshot.Room = -1
 	}
 	e.Snapshot.Occupied = slices.ContainsFunc(n.replicas, func(r *replica.State) bool {
-		return r != nil && r.Shard != e.Shard && r.Backing.Staged
+		return r != nil && r.Shard != e.Shard && r.Backing.Receiving == replica.StagedSnapshot
 	})
 }
 
@@ -34,11 +34,11 @@ func (w *simWorld) describeRoom(n *simNode, e *replica.Event) {
 func (w *simWorld) checkStaging(n *simNode, before, r *replica.State, out []replica.Effect) {
 	for k := range out {
 		switch fx := &out[k]; {
-		case fx.Kind == replica.Wipe && w.repairsSafely(n) && !before.Learning && before.Log.Submitted > 0:
+		case fx.Kind == replica.Wipe && w.repairsSafely(n) && before.Standing != replica.Learning && before.Log.Submitted > 0:
 			w.fail("R57: node %d wipes its copy of shard %d, which reaches LSN %d, before it has a replacement",
 				n.number, r.Shard, before.Log.Submitted)
 		case fx.Kind == replica.Stage && slices.ContainsFunc(n.replicas, func(other *replica.State) bool {
-			return other != nil && other != r && other.Backing.Staged
+			return other != nil && other != r && other.Backing.Receiving == replica.StagedSnapshot
 		}):
 			w.fail("R57: node %d stages shard %d while it is staging another", n.number, r.Shard)
 		case fx.Kind == replica.SendStreamError && fx.Reply.Refusal == shard.Busy:

@@ -17,7 +17,7 @@ var (
 		"SuffixDropDue ChangesAsked DiskUnstaged BarrierAsked SnapshotRead")
 	effectNames = strings.Fields("- Answer Persist Wipe Drop PersistRecords PersistWindow PersistHistory SendAsk SendAppend SendApplied SendStored SendStoredPiece SendPosition SendStreamError SendRepair SendSnapshot SendNextChunk ReleaseTurn BreakStream " +
 		"SetAlarm Notify Relay TakeBackRelayed ReadUser TryReading SendScrub ScanShard SendToWitness PersistSuffix SendFetch SendSuffix " +
-		"ShareSuffix Stage Unstage Swap ReadBack HoldWAL MarkCorrupt")
+		"ShareSuffix Stage Unstage Swap ReadBack HoldWAL MarkCorrupt SendServingQuery SendServing")
 	noticeNames = strings.Fields("- BackupTimedOut BackupLacks AckRequired CaughtUp Drained LogsCompared CopyDamaged CopyRestored ReadsFail ReadsWork BackupLate BackupCutOff " +
 		"LearnerReady LearnerDrained LearnerFailed WitnessLate WitnessSilent WitnessFailed SnapshotNeeded SuffixJoined")
 )
@@ -39,7 +39,7 @@ func formatStep(r *replica.State, e *replica.Event, out []replica.Effect) string
 	switch {
 	case r.View.Leader == r.Self:
 		role = "leader"
-	case r.Learning:
+	case r.Standing == replica.Learning:
 		role = "learner"
 	case shard.IsWitness(r.View, r.Self):
 		role = "witness"

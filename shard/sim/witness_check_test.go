@@ -317,7 +317,7 @@ func (w *simWorld) checkRefusal(n *simNode, r *replica.State) {
 		w.counters["witness: a backup has an abandoned write"]++
 	case w.ledgers[r.Shard].highBase == r.View.Witness.Named:
 		w.counters["witness: a backup does not reach the suffix of a rebooted leader"]++
-	case r.Doubtful:
+	case replica.IsDoubtful(r):
 		w.counters["witness: a doubtful backup cannot use the suffix"]++
 	case !w.trustsDisks(r.Shard):
 		w.counters["witness: a backup cannot use the suffix after a disk has lost writes"]++
