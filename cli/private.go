@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli/internal/command"
+	"tandem/cli/progress"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -111,7 +112,8 @@ func noteUnused(gateway httpapi.Client, key string, log io.Writer) {
 
 	switch page, err := httpapi.ListUsers(httpapi.WithContext(ctx, gateway), query); {
 	case err != nil:
-		fmt.Fprintf(log, "note: cannot tell whether any user has the attribute %q: %s\n", key, printable(err.Error()))
+		fmt.Fprintf(log, "note: cannot tell whether any user has the attribute %q: %s\n", key,
+			progress.Printable(err.Error()))
 	case len(page.Users) == 0:
 		fmt.Fprintf(log, "note: no user has the attribute %q yet; if some should, check its spelling and case\n", key)
 	}

@@ -238,7 +238,7 @@ func (flags updateFlags) Run(std command.Streams, parsed *kong.Context, user *us
 	change := httpapi.Fields{Name: (*string)(flags.Name), Email: (*string)(flags.Email), Group: (*int64)(flags.Group),
 		Attributes: flags.Attributes.value()}
 	if flags.Filter != nil {
-		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: "update", User: change})
+		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: bulkUpdate, User: change})
 	}
 
 	change.ID = (*string)(&flags.ID)
@@ -256,7 +256,7 @@ type deleteFlags struct{ selectionFlags }
 // Run runs "tandem user delete".
 func (flags deleteFlags) Run(std command.Streams, user *userCommands, gateway httpapi.Client) error {
 	if flags.Filter != nil {
-		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: "delete"})
+		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: bulkDelete})
 	}
 
 	if err := httpapi.DeleteUser(gateway, string(flags.ID), string(flags.IfMatch)); err != nil {

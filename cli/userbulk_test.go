@@ -29,11 +29,33 @@ func newBulkRig(t *testing.T, n int) *rig {
 func runBulkCommand(t *testing.T, code int, gateway string, in io.Reader, args string) (s bulkSummary, _ string) {
 	t.Helper()
 	var out, log strings.Builder
-	got := Run(strings.Fields("user -o json --gateway "+gateway+" "+args), in, &out, &log)
-	if err := json.Unmarshal([]byte(out.String()), &s); got != code || (err != nil && out.Len() > 0) {
+	if got := Run(strings.Fields("user -o json --gateway "+gateway+" "+args), in, &out, &log); got != code {
 		t.Fatalf("%s: exit code %d, want %d:\n%s%s", args, got, code, &out, &log)
 	}
+
+	if out.Len() > 0 { // a command that stops before it writes prints no summary
+		if err := json.Unmarshal([]byte(out.String()), &s); err != nil {
+			t.Fatalf("%s: the summary is not JSON: %v\n%s%s", args, err, &out, &log)
+		}
+	}
+
 	return s, log.String()
+}
+
+// expectCount checks one number of a summary.
+func expectCount(t *testing.T, what string, got, want int64) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %d, want %d", what, got, want)
+	}
+}
+
+// expectMention checks that a command's output contains a text.
+func expectMention(t *testing.T, output, want string) {
+	t.Helper()
+	if !strings.Contains(output, want) {
+		t.Errorf("want %q in\n%s", want, output)
+	}
 }
 
 // slowYes confirms after it has run.
@@ -47,62 +69,84 @@ func (meanwhile slowYes) Read(p []byte) (int, error) {
 func TestBulkWritesOnlyWhatWasConfirmed(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{"delete", "update --group=5"} {
-		r := newBulkRig(t, 2200)
-		s, log := runBulkCommand(t, exitConflict, r.URL, slowYes(func() {
-			r.Must(200, "PUT", "/api/user/1", `{"name":"changed"}`)
-			r.Must(200, "PUT", "/api/user/2", `{"group":1}`)
-			r.Must(204, "DELETE", "/api/user/3", "")
-		}), command+" --filter=group=1")
+		t.Run(command, func(t *testing.T) {
+			r := newBulkRig(t, 2200)
+			meanwhile := slowYes(func() {
+				r.Must(200, "PUT", "/api/user/1", `{"name":"changed"}`) // a match changes
+				r.Must(200, "PUT", "/api/user/2", `{"group":1}`)        // another user begins to match
+				r.Must(204, "DELETE", "/api/user/3", "")                // a match is deleted
+			})
+			s, log := runBulkCommand(t, exitConflict, r.URL, meanwhile, command+" --filter=group=1")
 
-		if s.Written != 1098 || s.Skipped != 2 || !s.Complete || len(s.Sample) != sampleUsers {
-			t.Errorf("%s: %+v", command, s)
-		}
-		for _, want := range []string{"1100 of 2200 users", "and 1090 more", "skipped 1:", "skipped 3:"} {
-			if !strings.Contains(log, want) {
-				t.Errorf("%s: want %q in\n%s", command, want, log)
+			expectCount(t, "written", s.Written, 1098)
+			expectCount(t, "skipped", s.Skipped, 2)
+			expectCount(t, "users in the sample", int64(len(s.Sample)), sampleUsers)
+			if !s.Complete {
+				t.Error("got an incomplete summary, want a complete one")
 			}
-		}
-		for filter, want := range map[string]string{"group=1": "2\n", "group=0": "1099\n"} {
-			if _, got, _ := runUser(r.URL, "count", "--filter", filter); got != want {
-				t.Errorf("%s: %q users have %s, want %q", command, got, filter, want)
+			for _, want := range []string{"1100 of 2200 users", "and 1090 more", "skipped 1:", "skipped 3:"} {
+				expectMention(t, log, want)
 			}
-		}
+
+			for filter, want := range map[string]string{"group=1": "2\n", "group=0": "1099\n"} {
+				if _, got, _ := runUser(r.URL, "count", "--filter", filter); got != want {
+					t.Errorf("users with %s: got %q, want %q", filter, got, want)
+				}
+			}
+		})
 	}
 }
 
 func TestBulkWritesNothingUnconfirmed(t *testing.T) {
-	t.Setenv("TANDEM_YES", "true")
+	t.Setenv("TANDEM_YES", "true") // the environment cannot confirm
 	url := newBulkRig(t, 4).behind(func(q *http.Request) int {
 		if q.Method != http.MethodGet {
-			t.Errorf("%s %s", q.Method, q.URL)
+			t.Errorf("got %s %s, want only reads", q.Method, q.URL)
 		}
 		return 0
 	})
-
-	for _, answer := range []string{"", "\n", "n\n", "y", "yes?\n"} {
-		runBulkCommand(t, command.Failed, url, strings.NewReader(answer), "delete --filter=id:*")
+	null, err := os.Open(os.DevNull)
+	if err != nil {
+		t.Fatal(err)
 	}
-	null, _ := os.Open(os.DevNull)
 	defer null.Close()
-	if _, log := runBulkCommand(t, command.Failed, url, null, "delete --filter=id:*"); !strings.Contains(log, "--yes") {
-		t.Errorf("without a terminal: %s", log)
-	}
-	if s, _ := runBulkCommand(t, 0, url, null, "delete --filter=id:* --yes --dry-run"); s.Remaining != 4 {
-		t.Errorf("dry run: %+v", s)
+
+	for name, answer := range map[string]string{
+		"no answer":         "",
+		"an empty line":     "\n",
+		"no":                "n\n",
+		"an unfinished yes": "y",
+		"a question":        "yes?\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			runBulkCommand(t, command.Failed, url, strings.NewReader(answer), "delete --filter=id:*")
+		})
 	}
 
-	for args, says := range map[string]string{
-		"--yes":                              "either an id or --filter",
-		"1 --filter=a":                       "either an id or --filter",
-		"--filter=\t --yes":                  "expected a condition",
-		"--filter=a --filter=b":              "only once",
-		"1 --dry-run":                        "need --filter",
-		"--filter=a --if-match=1-7-5f3a9c01": "needs an id",
-	} {
-		for _, command := range []string{"delete", "update --group=1"} {
-			expectUsageError(t, says, strings.Split("user --gateway "+url+" "+command+" "+args, " ")...)
+	t.Run("without a terminal", func(t *testing.T) {
+		_, log := runBulkCommand(t, command.Failed, url, null, "delete --filter=id:*")
+		expectMention(t, log, "--yes")
+	})
+
+	t.Run("a dry run", func(t *testing.T) {
+		s, _ := runBulkCommand(t, 0, url, null, "delete --filter=id:* --yes --dry-run")
+		expectCount(t, "remaining", s.Remaining, 4)
+	})
+
+	t.Run("usage errors", func(t *testing.T) {
+		for args, says := range map[string]string{
+			"--yes":                              "either an id or --filter",
+			"1 --filter=a":                       "either an id or --filter",
+			"--filter=\t --yes":                  "expected a condition",
+			"--filter=a --filter=b":              "only once",
+			"1 --dry-run":                        "need --filter",
+			"--filter=a --if-match=1-7-5f3a9c01": "needs an id",
+		} {
+			for _, command := range []string{"delete", "update --group=1"} {
+				expectUsageError(t, says, strings.Split("user --gateway "+url+" "+command+" "+args, " ")...)
+			}
 		}
-	}
+	})
 }
 
 func TestBulkRefusesALaxGateway(t *testing.T) {
@@ -135,43 +179,49 @@ func TestRepeatedBulkUpdateWritesOnlyTheRest(t *testing.T) {
 	second, _ := runBulkCommand(t, 0, r.URL, nil, update)
 	third, _ := runBulkCommand(t, 0, r.URL, nil, update)
 
-	if first.Complete || second.Unchanged != first.Written || second.Written != first.Remaining || third.Unchanged != 1500 {
-		t.Errorf("the runs do not add up:\n%+v\n%+v\n%+v", first, second, third)
+	if first.Complete {
+		t.Error("first run: got a complete summary, want an incomplete one")
 	}
+	expectCount(t, "unchanged in the second run", second.Unchanged, first.Written)
+	expectCount(t, "written in the second run", second.Written, first.Remaining)
+	expectCount(t, "unchanged in the third run", third.Unchanged, 1500)
 }
 
 func TestBulkAfterALostResponse(t *testing.T) {
 	t.Parallel()
 	// A long Retry-After ends the attempts that share an idempotency key.
-	for retryAfter, want := range map[string]struct {
-		code int
-		says string
+	for name, c := range map[string]struct {
+		retryAfter string
+		code       int
+		says       string
 	}{
-		"0":  {0, "3 deleted, 0 skipped, 0 rejected\n"},
-		"60": {ExitIncomplete, "0 skipped, 0 rejected, 3 uncertain"},
+		"repeated with the same key": {retryAfter: "0", code: 0, says: "3 deleted, 0 skipped, 0 rejected\n"},
+		"repeated with a new key":    {retryAfter: "60", code: ExitIncomplete, says: "0 skipped, 0 rejected, 3 uncertain"},
 	} {
-		gateway := rest.Routes(newBulkRig(t, 3).service)
-		var lost atomic.Bool
-		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-			if q.Method == http.MethodPost && !lost.Load() {
-				gateway.ServeHTTP(httptest.NewRecorder(), q)
-				lost.Store(true)
-				w.Header().Set("Retry-After", retryAfter)
-				w.WriteHeader(http.StatusBadGateway)
-				return
-			}
-			gateway.ServeHTTP(w, q)
-		}))
-		defer proxy.Close()
+		t.Run(name, func(t *testing.T) {
+			gateway := rest.Routes(newBulkRig(t, 3).service)
+			var lost atomic.Bool
+			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+				if q.Method == http.MethodPost && !lost.Load() {
+					gateway.ServeHTTP(httptest.NewRecorder(), q)
+					lost.Store(true)
+					w.Header().Set("Retry-After", c.retryAfter)
+					w.WriteHeader(http.StatusBadGateway)
+					return
+				}
+				gateway.ServeHTTP(w, q)
+			}))
+			defer proxy.Close()
 
-		expectRun(t, want.code, want.says, "user", "delete", "--filter=id:*", "--yes", "--gateway", proxy.URL)
+			expectRun(t, c.code, c.says, "user", "delete", "--filter=id:*", "--yes", "--gateway", proxy.URL)
+		})
 	}
 }
 
 func TestBulkNamesAKeyThatNobodyHas(t *testing.T) {
 	t.Parallel()
 	_, log := runBulkCommand(t, 0, newBulkRig(t, 2).URL, nil, "delete --dry-run --filter=-attributes.verifed=true")
-	if strings.Count(log, `no user has the attribute "verifed"`) != 1 {
-		t.Errorf("got %s", log)
+	if got := strings.Count(log, `no user has the attribute "verifed"`); got != 1 {
+		t.Errorf("got %d notes about the key, want 1:\n%s", got, log)
 	}
 }

@@ -28,16 +28,22 @@ func putUntidyUsers(r *rig) {
 	}
 }
 
-// runJob confirms an update with a patch, or a delete without one. In the filter, $ stands for "attributes.".
-func runJob(gateway, filter, patch string, flags ...string) (code int, output string) {
+// runJob confirms an update with a patch, or a delete without one. It checks the exit code, and returns the output. In
+// the filter, $ stands for "attributes.".
+func runJob(t *testing.T, code int, gateway, filter, patch string, flags ...string) string {
+	t.Helper()
 	args := []string{"delete"}
 	if patch != "" {
 		args = []string{"update", "--attributes", patch}
 	}
 	args = append(args, "--yes", "--filter="+strings.ReplaceAll(filter, "$", "attributes."))
-	code, out, log := runUser(gateway, append(args, flags...)...)
 
-	return code, out + log
+	got, out, log := runUser(gateway, append(args, flags...)...)
+	if got != code {
+		t.Errorf("%q: exit code %d, want %d:\n%s%s", args, got, code, out, log)
+	}
+
+	return out + log
 }
 
 func TestOrdinaryCleanUpsAndTheirRepeatsAreNotStopped(t *testing.T) {
@@ -95,11 +101,13 @@ func TestOrdinaryCleanUpsAndTheirRepeatsAreNotStopped(t *testing.T) {
 		`$step!="sent" AND $step:*`:                      "",
 	} {
 		putUntidyUsers(r)
-		for _, isRepeat := range []bool{false, true} {
-			if code, out := runJob(r.URL, filter, patch); code != 0 || strings.Contains(out, "nothing to") != isRepeat {
-				t.Errorf("%s, repeated %t: exit code %d:\n%s", filter, isRepeat, code, out)
+		t.Run(filter, func(t *testing.T) {
+			if first := runJob(t, 0, r.URL, filter, patch); strings.Contains(first, "nothing to") {
+				t.Errorf("the first run found nothing to write:\n%s", first)
 			}
-		}
+			repeat := runJob(t, 0, r.URL, filter, patch)
+			expectMention(t, repeat, "nothing to")
+		})
 	}
 }
 
@@ -145,10 +153,10 @@ func TestAnAccidentalMatchStopsABulkWrite(t *testing.T) {
 		`NOT $address.ctiy="Oslo"`:                `attribute "address.ctiy"`,
 		`ann@example.org`:                         `email="ann@example.org"`,
 	} {
-		for _, patch := range []string{"", `{"blocked":true}`} {
-			if code, out := runJob(url, filter, patch); code != command.Failed || !strings.Contains(out, says) {
-				t.Errorf("%s: exit code %d, want a stop with %q:\n%s", filter, code, says, out)
-			}
+		for op, patch := range map[string]string{"delete": "", "update": `{"blocked":true}`} {
+			t.Run(op+" "+filter, func(t *testing.T) {
+				expectMention(t, runJob(t, command.Failed, url, filter, patch), says)
+			})
 		}
 	}
 }
@@ -160,12 +168,11 @@ func TestOneOddUserOnALaterPageStopsABulkWrite(t *testing.T) {
 	last := strings.Fields(list)[bulk.MaxPageUsers+1]
 	r.Must(200, "PUT", "/api/user/"+last, `{"attributes":{"verified":"yes"}}`)
 
-	if code, out := runJob(r.URL, "NOT $verified=true", ""); code != command.Failed || !strings.Contains(out, `"yes"`) {
-		t.Errorf("exit code %d:\n%s", code, out)
-	}
-	if _, out := runJob(r.URL, "NOT $verified=true", "", "--trust-filter"); !strings.Contains(out, "1001 deleted") {
-		t.Errorf("with --trust-filter:\n%s", out)
-	}
+	stopped := runJob(t, command.Failed, r.URL, "NOT $verified=true", "")
+	expectMention(t, stopped, `"yes"`)
+
+	trusted := runJob(t, 0, r.URL, "NOT $verified=true", "", "--trust-filter")
+	expectMention(t, trusted, "1001 deleted")
 }
 
 func TestTheGatewaysDoubtStandsIfTheCommandHasNone(t *testing.T) {
@@ -173,10 +180,8 @@ func TestTheGatewaysDoubtStandsIfTheCommandHasNone(t *testing.T) {
 	r := newBulkRig(t, 0)
 	putUntidyUsers(r)
 
-	_, out := runJob(r.URL, `$roles!=true AND $roles!=false AND $roles!="admin"`, "")
-	if !strings.Contains(out, "--trust-filter") {
-		t.Error(out)
-	}
+	out := runJob(t, command.Failed, r.URL, `$roles!=true AND $roles!=false AND $roles!="admin"`, "")
+	expectMention(t, out, "--trust-filter")
 }
 
 func TestTrustOverrulesTheGatewaysDoubtAboutUsers(t *testing.T) {
@@ -184,9 +189,8 @@ func TestTrustOverrulesTheGatewaysDoubtAboutUsers(t *testing.T) {
 	r := newBulkRig(t, 0)
 	putUntidyUsers(r)
 
-	if _, out := runJob(r.URL, `id=ann AND $verified!="true"`, "", "--trust-filter"); !strings.Contains(out, "1 deleted") {
-		t.Error(out)
-	}
+	out := runJob(t, 0, r.URL, `id=ann AND $verified!="true"`, "", "--trust-filter")
+	expectMention(t, out, "1 deleted")
 }
 
 func TestBulkSampleShowsOnlyTheNamedValues(t *testing.T) {
@@ -194,11 +198,12 @@ func TestBulkSampleShowsOnlyTheNamedValues(t *testing.T) {
 	r := newBulkRig(t, 0)
 	putUntidyUsers(r)
 
-	_, out := runJob(r.URL, `$links.id:*`, `{"roles":["beta"],"a.b":1}`, "--dry-run", "--email=x", "-o", "json")
+	out := runJob(t, 0, r.URL, `$links.id:*`, `{"roles":["beta"],"a.b":1}`, "--dry-run", "--email=x", "-o", "json")
 	for _, want := range []string{"github", `["admin"] -> ["beta"]`, "ann@example.org -> x", "same email", "one key"} {
-		if !strings.Contains(out, want) || strings.Contains(out, "Bergen") {
-			t.Errorf("want %q and no address in\n%s", want, out)
-		}
+		expectMention(t, out, want)
+	}
+	if strings.Contains(out, "Bergen") {
+		t.Errorf("got an address, which neither the filter nor the patch names:\n%s", out)
 	}
 }
 
@@ -207,10 +212,18 @@ func TestABulkWriteWithoutMatchesPointsToArrays(t *testing.T) {
 	r := newBulkRig(t, 0)
 	putUntidyUsers(r)
 
-	for filter, want := range map[string]bool{`$roles="admin"`: true, `$links.id=(6 OR 7)`: true,
-		`$roles="owner"`: false, `$plan="pro" AND group=9`: false} {
-		if code, out := runJob(r.URL, filter, ""); code != 0 || strings.Contains(out, "write : instead") != want {
-			t.Errorf("%s: exit code %d:\n%s", filter, code, out)
+	for name, c := range map[string]struct {
+		filter  string
+		hasNote bool
+	}{
+		"an element":              {filter: `$roles="admin"`, hasNote: true},
+		"a member of an element":  {filter: `$links.id=(6 OR 7)`, hasNote: true},
+		"a value that nobody has": {filter: `$roles="owner"`, hasNote: false},
+		"a value outside arrays":  {filter: `$plan="pro" AND group=9`, hasNote: false},
+	} {
+		out := runJob(t, 0, r.URL, c.filter, "")
+		if got := strings.Contains(out, "write : instead"); got != c.hasNote {
+			t.Errorf("%s: has the note: got %t, want %t:\n%s", name, got, c.hasNote, out)
 		}
 	}
 }

@@ -27,6 +27,7 @@ const sampleUsers = 10
 // bulkJob is what an update or delete by filter needs to find, check and show its matches.
 type bulkJob struct {
 	filter        string
+	conditions    []api.Condition // of the filter
 	write         bulkWrite
 	erasesPrivate bool              // if the write removes all attributes
 	columns       []api.Column      // of the sample
@@ -55,14 +56,25 @@ func expectedKeys(conditions []api.Condition, change httpapi.Fields) (excluded, 
 	return slices.Compact(excluded), slices.Compact(required)
 }
 
-// unusedFields returns the fields in which no user has anything but null.
-func unusedFields(gateway httpapi.Client, fields []string, log io.Writer) (unused []string, err error) {
+// newFilterCheck returns the check for accidental matches of a job's filter. It first asks which of the attributes in
+// the filter nobody has, because those may be misspelt.
+func newFilterCheck(gateway httpapi.Client, job *bulkJob, log io.Writer) (filtercheck.Check, error) {
+	change := job.write.User
+	excluded, required := expectedKeys(job.conditions, change)
+	for _, key := range required {
+		noteUnused(gateway, key, log)
+	}
+
+	var err error
 	findsAnybody := newFinder(gateway, log, &err)
-	unused = slices.DeleteFunc(fields, func(field string) bool {
+	unused := slices.DeleteFunc(excluded, func(field string) bool {
 		return findsAnybody(field + ":* OR " + field + "!=0") // != finds empty values
 	})
+	if err != nil {
+		return nil, err
+	}
 
-	return unused, err
+	return filtercheck.New(job.conditions, unused, string(change.Attributes)), nil
 }
 
 // newFinder returns a function that reports whether a filter matches any user. It asks only once about each filter,
@@ -146,7 +158,7 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 
 			s.Matched++
 			filtercheck.NoteKeys(job.check, &user)
-			if updated := applyChange(user, job); job.write.Op == "update" && api.SameUser(&user, &updated) {
+			if updated := applyChange(user, job); job.write.Op == bulkUpdate && api.SameUser(&user, &updated) {
 				s.Unchanged++
 				continue
 			}
