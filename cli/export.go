@@ -78,74 +78,40 @@ var (
 
 // Run runs "tandem export".
 func (flags exportFlags) Run(std command.Streams) error {
-	filter, timeout := searchQuery(flags.searchFlags), command.RequestTimeout
-	if filter.Has("filter") || filter.Has("order_by") {
-		timeout += api.ScanTimeout // a scan sends nothing until its page is full
-	}
-	gateway, err := httpapi.NewBulk(flags.Flags, timeout)
+	filter := searchQuery(flags.searchFlags)
+	gateway, err := newExportClient(flags, filter)
 	if err != nil {
 		return command.Exit(ExitIncomplete, err)
 	}
 
-	at, err := parseCheckpoint(flags.After)
+	form := exportForm(flags)
+	settingsSum := sumSettings(flags, filter)
+	at, err := resumePoint(flags.After, settingsSum, form)
 	if err != nil {
 		return command.Exit(ExitIncomplete, err)
 	}
 
-	// An export must not be resumed with a different filter or other columns. So the checksum in a printed checkpoint is
-	// XORed with filterSum, and matches the file again only if they are the same. Without such flags, filterSum is 0.
-	settings := filter.Encode()
-	if flags.Attributes || flags.Meta {
-		settings += fmt.Sprint(" ", flags.Attributes, flags.Meta)
-	}
-	if flags.Private {
-		gateway, settings = httpapi.WithPrivate(gateway), settings+" private"
-	}
-	if flags.Editable {
-		settings += " editable"
-	}
-	filterSum := crc32.ChecksumIEEE([]byte(settings))
-	if at.cursor != "" {
-		at.crc ^= filterSum
-	}
-
-	form := userfile.FormOf(flags.File, flags.Format, flags.Raw)
-	form.Attributes, form.Meta = flags.Attributes || flags.Private || flags.Editable, flags.Meta
-	form.Editable = flags.Editable
-	if flags.Meta {
-		gateway = httpapi.WithMeta(gateway)
-	}
-	if form.Format == userfile.XLSX && at.cursor != "" {
-		return command.Exit(ExitIncomplete, errors.New("--after: a workbook cannot be resumed; start again without --after"))
-	}
-
-	var file *os.File
+	var part *os.File // nil unless the output is a .part file
 	out := std.Out.To // an export reports a failed write itself
 	if flags.File != "-" {
-		file, err = openExport(flags.File, at)
+		file, err := openExport(flags.File, at)
 		if err != nil {
 			return command.Exit(ExitIncomplete, err)
 		}
 		defer file.Close()
-		out = file
-	}
-	isPart := file != nil && file.Name() != flags.File
 
-	// Resume in the format that the .part file already has. It can differ from form if the flags have changed, or if
-	// the file was begun by an earlier release, which ignored the extensions .gz and .tsv.
-	if isPart && at.cursor != "" {
-		begun := userfile.FormOfPart(file, form)
-		if begun != form {
-			fmt.Fprintf(std.Log, "note: resuming %s in its existing format: %s, gzip %t\n",
-				file.Name(), begun.Format, begun.Gzip)
+		out = file
+		if file.Name() != flags.File {
+			part = file
 		}
-		form = begun
+	}
+	if part != nil && at.cursor != "" {
+		form = resumedForm(part, form, std.Log)
 	}
 
 	if flags.Format == "" && form.Format == userfile.NDJSON && jsonName.MatchString(flags.File) {
 		fmt.Fprintf(std.Log, "note: %s gets one JSON object per line; for a single array, use --format json\n", flags.File)
 	}
-
 	if flags.Private {
 		warnUnmarked(gateway, std.Log)
 	}
@@ -159,8 +125,8 @@ func (flags exportFlags) Run(std command.Streams) error {
 	if err == nil && !flags.Private { // asked last, because an attribute may become private during the export
 		summary.PrivateLeftOut = notePrivate(gateway, std.Log)
 	}
-	if err == nil && isPart {
-		err = publishExport(file)
+	if err == nil && part != nil {
+		err = publishExport(part)
 	}
 
 	summary.File = flags.File
@@ -171,23 +137,101 @@ func (flags exportFlags) Run(std command.Streams) error {
 	}
 
 	fmt.Fprintln(std.Log, proc.Program()+": export incomplete:", printable(err.Error()))
-	if form.Format == userfile.XLSX {
-		at = checkpoint{}
-	}
-
-	switch {
-	case at.cursor == "" && isPart:
-		_ = os.Remove(file.Name()) // there is nothing to resume
-	// A failed write may leave a partial last line. Resuming can truncate that line only in a .part file, so any other
-	// output gets no checkpoint after such a failure.
-	case at.cursor != "" && (isPart || !errors.Is(err, command.ErrOutput)):
-		after := fmt.Sprintf(checkpointFormat, at.users, at.bytes, at.crc^filterSum, at.cursor)
+	if canResume(at, form, part != nil, err) {
+		after := fmt.Sprintf(checkpointFormat, at.users, at.bytes, at.crc^settingsSum, at.cursor)
 		fmt.Fprintf(std.Log, "resume with --after '%s'\n", after)
 		summary.Resume = []string{"--after", after}
+	} else if part != nil {
+		_ = os.Remove(part.Name()) // the next export would replace it
 	}
 	command.PrintSummary(std.Out, flags.SummaryFlags, summary)
 
 	return command.Exit(ExitIncomplete, nil)
+}
+
+// newExportClient returns a client that reads the parts of users that the flags ask for.
+func newExportClient(flags exportFlags, filter url.Values) (httpapi.Client, error) {
+	timeout := command.RequestTimeout
+	if filter.Has("filter") || filter.Has("order_by") {
+		timeout += api.ScanTimeout // a scan sends nothing until its page is full
+	}
+	gateway, err := httpapi.NewBulk(flags.Flags, timeout)
+	if err != nil {
+		return gateway, err
+	}
+
+	if flags.Private {
+		gateway = httpapi.WithPrivate(gateway)
+	}
+	if flags.Meta {
+		gateway = httpapi.WithMeta(gateway)
+	}
+
+	return gateway, nil
+}
+
+// exportForm returns the format and the columns that the flags ask for.
+func exportForm(flags exportFlags) userfile.Form {
+	form := userfile.FormOf(flags.File, flags.Format, flags.Raw)
+	form.Attributes = flags.Attributes || flags.Private || flags.Editable
+	form.Meta = flags.Meta
+	form.Editable = flags.Editable
+
+	return form
+}
+
+// sumSettings returns a checksum of the filter and the flags that choose columns, or 0 if none is given.
+//
+// An export must not be resumed with other such settings. So the checksum in a printed checkpoint is XORed with this
+// one, and matches the file again only if they are the same. Checkpoints of earlier releases depend on the exact text.
+func sumSettings(flags exportFlags, filter url.Values) uint32 {
+	settings := filter.Encode()
+	if flags.Attributes || flags.Meta {
+		settings += fmt.Sprint(" ", flags.Attributes, flags.Meta)
+	}
+	if flags.Private {
+		settings += " private"
+	}
+	if flags.Editable {
+		settings += " editable"
+	}
+
+	return crc32.ChecksumIEEE([]byte(settings))
+}
+
+// resumePoint returns the checkpoint that --after names, or the start.
+func resumePoint(after string, settingsSum uint32, form userfile.Form) (checkpoint, error) {
+	at, err := parseCheckpoint(after)
+	if err != nil || at.cursor == "" {
+		return at, err
+	}
+	if form.Format == userfile.XLSX {
+		return at, errors.New("--after: a workbook cannot be resumed; start again without --after")
+	}
+	at.crc ^= settingsSum
+
+	return at, nil
+}
+
+// resumedForm returns the form that a .part file already has. That can differ from the wanted one if the flags have
+// changed, or if the file was begun by an earlier release, which ignored the extensions .gz and .tsv.
+func resumedForm(part *os.File, wanted userfile.Form, log io.Writer) userfile.Form {
+	begun := userfile.FormOfPart(part, wanted)
+	if begun != wanted {
+		fmt.Fprintf(log, "note: resuming %s in its existing format: %s, gzip %t\n", part.Name(), begun.Format, begun.Gzip)
+	}
+
+	return begun
+}
+
+// canResume reports whether an export can go on from the checkpoint at which it has failed.
+func canResume(at checkpoint, form userfile.Form, isPart bool, failure error) bool {
+	if at.cursor == "" || form.Format == userfile.XLSX {
+		return false
+	}
+
+	// A failed write may leave a partial last line, which resuming can truncate only in a .part file.
+	return isPart || !errors.Is(failure, command.ErrOutput)
 }
 
 // exportUsers writes the users after a checkpoint, page by page, and counts them. After an error, it returns the
@@ -236,7 +280,12 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 			fmt.Fprintf(log, "%d exported in %v\n", users, time.Since(start).Round(time.Millisecond))
 			return at, summary, nil
 		}
-		at = checkpoint{users, at.bytes + int64(len(text)), crc32.Update(at.crc, crc32.IEEETable, text), page.Next}
+		at = checkpoint{
+			users:  users,
+			bytes:  at.bytes + int64(len(text)),
+			crc:    crc32.Update(at.crc, crc32.IEEETable, text),
+			cursor: page.Next,
+		}
 
 		if now := time.Now(); now.After(nextReport) {
 			update := progress.Update{Unit: "users", Done: int64(users), Total: int64(page.Total), Resumed: int64(resumedAt)}
