@@ -32,6 +32,7 @@ type survey struct {
 	hasAddresses bool // some record has an email address
 	surprises    surprises
 	types        columnTypes
+	idLines      map[uint64]int // the line of each recent account, by the hash of its id
 }
 
 // heldRecord is the little that is kept of an entry while it is held back.
@@ -41,73 +42,111 @@ type heldRecord struct {
 	omitsPassword bool
 }
 
+// backlog has the records that were read, but not returned yet.
+type backlog struct {
+	held         []heldRecord
+	lack         error // why the file is refused, unless a later record has what is missing
+	isUnderstood bool  // nothing is missing, so no later record can cause a lack
+	isFull       bool  // the latest record has reached maxHeldUsers or maxHeldBytes
+	wasFull      bool  // some record has, so earlier ones may have been returned
+}
+
 // readRecords returns a reader that completes the entries of a format.
 func readRecords(r reading, next entryReader) Reader {
-	var s survey
+	s := survey{idLines: map[uint64]int{}}
+	var b backlog
 	var scanner members.Scanner
-	var held []heldRecord
-	var lack, err error
-	isUnderstood, isFull := false, false
-	awaitsPassword := func() bool { return !s.hasPasswords && !isFull && held[0].omitsPassword }
-	wasFull := false
-	lines := map[uint64]int{}
-	awaitsRival := func() bool { return r.models.IsGuessed && !wasFull }
+	var err error // ends the reading; the held records are still returned, unless there is a lack
 
 	return func() (Record, error) {
-		for size := 0; err == nil && (len(held) == 0 || lack != nil || awaitsPassword() || awaitsRival()); {
+		for size := 0; err == nil && mustReadAhead(&b, s.hasPasswords, r.models.IsGuessed); {
 			var e entry
 			e, err = next()
 			if err == nil && e.layout != nil {
-				addEntry(r, &s, &e)
-				noteLosses(r, &e)
-				e.refusal = tryTypes(r, &s.types, &e)
-				noteSecrets(r, &scanner, &e)
+				surveyEntry(r, &s, &scanner, &e)
 				e.Record = recordOf(r, &e)
-				s.hasUsers = s.hasUsers || e.OnlyChanges || !e.LacksGroup
-				if r.From != "" && e.Invalid == nil && !e.layout.System.OnlyHash {
-					addAccount(&s.surprises, &e)
-					noteRepeat(r, lines, &e)
-				}
+				surveyRecord(r, &s, &e)
 			}
-			if s.hasUsers && !isUnderstood {
-				lack = findLack(r, s)
-				isUnderstood = lack == nil
+			if s.hasUsers && !b.isUnderstood {
+				b.lack = findLack(r, s)
+				b.isUnderstood = b.lack == nil
 			}
 
 			size += len(e.Text) + len(e.Original)
-			isFull = len(held) >= maxHeldUsers || size > maxHeldBytes
-			wasFull = wasFull || isFull
-			switch {
-			case e.refusal != nil && wasFull:
+			b.isFull = len(b.held) >= maxHeldUsers || size > maxHeldBytes
+			b.wasFull = b.wasFull || b.isFull
+
+			switch atEnd := err == io.EOF; {
+			case e.refusal != nil && b.wasFull:
 				err = fmt.Errorf("%w; the users so far came from the first", e.refusal)
 			case e.refusal != nil:
-				err, lack = e.refusal, e.refusal
-			case err == io.EOF && s.titles == nil && r.models.Skipped != nil:
+				b.lack = e.refusal
+				err = b.lack
+			case atEnd && s.titles == nil && r.models.Skipped != nil:
 				err = fmt.Errorf("found no accounts in the models %.60q; name theirs with --model",
 					r.models.Skipped[:min(len(r.models.Skipped), maxNamesShown)])
-			case lack != nil && (err == io.EOF || isFull):
-				err = lack
-			case err == nil && !e.isSkipped:
-				held = append(held, heldRecord{e.Record, e.layout, omitsPassword(r, &e)})
-			case err == io.EOF:
+			case b.lack != nil && (atEnd || b.isFull):
+				err = b.lack
+			case atEnd:
 				noteSurprises(r, s.surprises, s.system)
 				noteAbsences(r, s)
 				noteTypes(r, s.types)
+			case err == nil && !e.isSkipped:
+				b.held = append(b.held, heldRecord{Record: e.Record, layout: e.layout, omitsPassword: omitsPassword(r, &e)})
 			}
 		}
-		if len(held) == 0 || lack != nil {
+		if len(b.held) == 0 || b.lack != nil {
 			return Record{}, err
 		}
 
-		record := settleCredentials(r, s, &held[0])
-		held[0] = heldRecord{} // frees its texts
-		if len(held) == 1 {
-			held = held[:0] // to use its memory again
-		} else {
-			held = held[1:]
-		}
+		record := settleCredentials(r, s, &b.held[0])
+		dropFirst(&b)
 
 		return record, nil
+	}
+}
+
+// mustReadAhead reports whether a backlog has no record that may be returned before more of the file is known.
+func mustReadAhead(b *backlog, hasPasswords, isModelGuessed bool) bool {
+	if len(b.held) == 0 || b.lack != nil {
+		return true
+	}
+
+	awaitsPassword := b.held[0].omitsPassword && !hasPasswords && !b.isFull
+	awaitsRival := isModelGuessed && !b.wasFull
+
+	return awaitsPassword || awaitsRival
+}
+
+// dropFirst removes the first record of a backlog.
+func dropFirst(b *backlog) {
+	b.held[0] = heldRecord{} // frees its texts
+	if len(b.held) == 1 {
+		b.held = b.held[:0] // to use its memory again
+	} else {
+		b.held = b.held[1:]
+	}
+}
+
+// surveyEntry adds an entry that has a user to a survey, and passes on the notes about it. It may add to the entry's
+// secrets, so it comes before recordOf.
+func surveyEntry(r reading, s *survey, scanner *members.Scanner, e *entry) {
+	addEntry(r, s, e)
+	noteLeftOut(r, e)
+	noteAssumptions(r, e)
+	noteEffects(r, e)
+	e.refusal = tryTypes(r, &s.types, e)
+	noteSecrets(r, scanner, e)
+}
+
+// surveyRecord adds what only the finished record of an entry shows to a survey.
+func surveyRecord(r reading, s *survey, e *entry) {
+	s.hasUsers = s.hasUsers || e.OnlyChanges || !e.LacksGroup
+
+	isAccount := r.From != "" && !e.layout.System.OnlyHash
+	if isAccount && e.Invalid == nil {
+		addAccount(&s.surprises, e)
+		noteRepeat(r, s.idLines, e)
 	}
 }
 
@@ -167,27 +206,37 @@ func findLack(r reading, s survey) error {
 		}
 	}
 
-	name, isMapped := r.rules.Mapping[fields.Name]
-	isRecognized := r.From != "" && s.recognized != ""
-	isKnown := isRecognized || r.models.Chosen != ""
+	// What the flags say about the records.
+	namePath, mapsName := r.rules.Mapping[fields.Name]
 	_, mapsID := r.rules.Mapping[fields.ID]
 	_, mapsEmail := r.rules.Mapping[fields.Email]
+	declinesName := mapsName && namePath == ""
+	isUnguided := r.From == "" && !mapsID && !mapsName
+
+	// What the records show.
+	isRecognized := r.From != "" && s.recognized != ""
+	isOtherSystem := isRecognized && s.recognized != r.From && !systems.HasSigns(s.titles, s.system.Signs)
 	hasLogins := fields.HasHash(s.found) || (s.hasAddresses && !s.system.NeedsSigns)
-	isVouchedFor := isKnown || isMapped || mapsEmail || r.Merges
+
+	// Whether they can be taken for users.
+	isKnown := isRecognized || r.models.Chosen != ""
+	isIdentified := isKnown || mapsName
+	isVouchedFor := isIdentified || mapsEmail || r.Merges
 	mayBeTeams := !s.found[fields.Email] && !s.found[fields.Group] && !isVouchedFor
+	mayHoldUsers := (!s.isNamed || mayBeTeams) && !isIdentified
+
 	switch {
 	case r.Model == "" && systems.HasSigns(s.titles, s.system.NotAccounts):
 		return fmt.Errorf("--from %s: this is not the table of accounts; it has %.40q", r.From, titles)
-	case r.From == "" && !mapsID && !isMapped && systems.HasSigns(s.titles, "_id+passwordHash+connection"):
+	case isUnguided && systems.HasSigns(s.titles, "_id+passwordHash+connection"):
 		return errors.New("these are Auth0's password hashes; --from auth0 adds them to the users of its export, and " +
 			"--map id=_id creates other users")
-	case isRecognized && !systems.HasSigns(s.titles, s.system.Signs) && s.recognized != r.From:
-		// Its credentials would become public.
+	case isOtherSystem: // its credentials would become public
 		return fmt.Errorf("--from %s: this looks like an export of %s", r.From, s.recognized)
-	case (!s.isNamed || mayBeTeams) && !isKnown && !isMapped && slices.Contains(s.titles, "users"):
+	case mayHoldUsers && slices.Contains(s.titles, "users"):
 		return fmt.Errorf("%s an email, but the first has users of its own; read those with --array 0.users, "+
 			"or the next one's with --array 1.users", start)
-	case !s.isNamed && !isKnown && !(isMapped && name == ""):
+	case !s.isNamed && !isKnown && !declinesName:
 		return fmt.Errorf("%s a name or an email; the first has %.40q; if that is a whole dump, give the path of its "+
 			"users, as in --array data.users; if it is one user, use --map, as in --map email=contact.mail, or "+
 			"--map name= if it has neither", start, titles)

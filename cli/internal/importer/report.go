@@ -36,7 +36,14 @@ type tracker struct {
 	created, changed, skipped, rejected int
 	withoutName, withoutEmail           int // among the users that were written whole
 
+	warnings int
+
 	tally userfile.Tally // of the accounts that were not rejected
+
+	anyLines   bool // some batch had a line
+	reachedEOF bool
+	failure    error // the first one, which ends the import
+	saveErr    error // why the rejected lines are no longer saved
 
 	done      position         // all input up to this position is finished
 	nextBatch int              // number of the first unfinished batch
@@ -83,39 +90,24 @@ type rejectedLine struct {
 
 // collectResults counts finished batches, prints progress and saves rejected lines until all senders have ended. It
 // cancels the import at the first failure.
-func collectResults(flags Flags, size int64, pool bulk.Pool[lineBatch], cancel func(),
-	log io.Writer) (jsonSummary, error) {
+func collectResults(flags Flags, size int64, pool bulk.Pool[lineBatch], cancel func(), log io.Writer) tracker {
 	start := time.Now()
 	p := tracker{done: position{line: flags.First - 1}, finished: map[int]position{}}
-	var failure, saveErr error
-	reachedEOF, anyLines := false, false
-	noted, warnings := map[string]bool{}, 0
+	noted := map[string]bool{}
 
 	tick := time.NewTicker(command.ProgressInterval)
 	defer tick.Stop()
 
-	for isSending := true; isSending; {
-		var rejected []rejectedLine
-		savedLine := p.done.line
-
+	for {
 		select {
-		case batch, ok := <-pool.Results:
-			if !ok {
-				isSending = false
-				continue
+		case batch, isSending := <-pool.Results:
+			if !isSending {
+				return p
 			}
-			p, rejected = countBatch(p, batch, flags)
-			printExcerpts(describeRejected(rejected, p.rejected-len(rejected)), log)
-			warnings = printWarnings(batch.lines, warnings, flags.DryRun, log)
-			if flags.DryRun && batch.number == 0 {
-				printExcerpts(describeAccepted(batch.lines), log)
+			p = finishBatch(p, batch, flags, log)
+			if p.failure != nil {
+				cancel()
 			}
-			if flags.DryRun {
-				fmt.Fprint(log, preview.Describe(previewWrites(batch.lines)))
-			}
-			failure = cmp.Or(failure, batch.err)
-			reachedEOF = reachedEOF || batch.last
-			anyLines = anyLines || len(batch.lines) > 0
 		case note := <-pool.Notes:
 			if !noted[note] {
 				fmt.Fprintln(log, "note:", progress.Printable(members.HideHashes(note)))
@@ -124,57 +116,108 @@ func collectResults(flags Flags, size int64, pool bulk.Pool[lineBatch], cancel f
 		case <-tick.C:
 			printProgress(p, size, time.Since(start), log)
 		}
+	}
+}
 
-		if len(rejected) > 0 && saveErr == nil && !flags.DryRun {
-			saveErr = saveRejected(flags.Rejected, rejected)
+// finishBatch counts a batch, prints what needs attention in it, and saves its rejected lines.
+func finishBatch(before tracker, batch lineBatch, flags Flags, log io.Writer) tracker {
+	p, rejected := countBatch(before, batch, flags)
+	p.anyLines = p.anyLines || len(batch.lines) > 0
+	p.reachedEOF = p.reachedEOF || batch.last
+
+	printExcerpts(describeRejected(rejected, before.rejected), log)
+	p.warnings = printWarnings(batch.lines, p.warnings, flags.DryRun, log)
+	if flags.DryRun {
+		if batch.number == 0 {
+			printExcerpts(describeAccepted(batch.lines), log)
 		}
-		if saveErr != nil { // The batch's rejected lines were not saved, so a resumed import must process them again.
-			p.done.line = savedLine
-			failure = cmp.Or(failure, saveErr)
-		}
-		if failure != nil {
-			cancel()
-		}
+		fmt.Fprint(log, preview.Describe(previewWrites(batch.lines)))
+	} else if len(rejected) > 0 && p.saveErr == nil {
+		p.saveErr = saveRejected(flags.Rejected, rejected)
 	}
 
-	summary := jsonSummary{DryRun: flags.DryRun, Created: p.created, Changed: p.changed, Skipped: p.skipped,
-		Rejected: p.rejected, WithoutName: p.withoutName, WithoutEmail: p.withoutEmail, Warnings: warnings, Fields: p.tally,
-		Outcome: command.Outcome{Complete: failure == nil && reachedEOF, Seconds: command.SecondsSince(start)}}
+	if p.saveErr != nil { // rejected lines are no longer saved, so a resumed import must process this batch again
+		p.done.line = before.done.line
+	}
+	p.failure = cmp.Or(p.failure, batch.err, p.saveErr)
+
+	return p
+}
+
+// isComplete reports whether an import has processed its whole input.
+func isComplete(p tracker) bool { return p.reachedEOF && p.failure == nil }
+
+// resumeLine returns the --first with which an incomplete import goes on.
+func resumeLine(p tracker) int { return p.done.line + 1 }
+
+// isRefused reports whether an import has failed on its input before the first line.
+func isRefused(p tracker) bool {
+	return errors.Is(p.failure, errInput) && p.done.line == 0 && !p.anyLines
+}
+
+// summarize returns the result of an import that began at start and has ended.
+func summarize(p tracker, flags Flags, start time.Time) jsonSummary {
+	summary := jsonSummary{
+		DryRun:       flags.DryRun,
+		Created:      p.created,
+		Changed:      p.changed,
+		Skipped:      p.skipped,
+		Rejected:     p.rejected,
+		WithoutName:  p.withoutName,
+		WithoutEmail: p.withoutEmail,
+		Warnings:     p.warnings,
+		Fields:       p.tally,
+		Outcome:      command.Outcome{Complete: isComplete(p), Seconds: command.SecondsSince(start)},
+	}
 	if flags.DryRun {
 		summary.Valid = new(p.created + p.changed + p.skipped)
+		return summary
 	}
-	if warnings > warningsShown && !flags.DryRun {
-		fmt.Fprintf(log, "warning: %d lines have warnings, of which %d were shown\n", warnings, warningsShown)
+
+	if p.rejected > 0 && p.saveErr == nil {
+		summary.RejectedFile = flags.Rejected
+	}
+	if !isComplete(p) && !isRefused(p) {
+		summary.Resume = []string{"--first", strconv.Itoa(resumeLine(p))}
+	}
+
+	return summary
+}
+
+// printResults prints the result of an import that has ended, in words.
+func printResults(p tracker, flags Flags, elapsed time.Duration, log io.Writer) {
+	if p.warnings > warningsShown && !flags.DryRun {
+		fmt.Fprintf(log, "warning: %d lines have warnings, of which %d were shown\n", p.warnings, warningsShown)
 	}
 	printExcerpts(userfile.Describe(p.tally), log)
 	if p.withoutName+p.withoutEmail > 0 && flags.From == "" { // the tally says it in more detail
 		fmt.Fprintf(log, "%s without a name, %d without an email; if the file has these elsewhere, use --map\n",
 			shard.Quantity(p.withoutName, "user"), p.withoutEmail)
 	}
-	printTotals(p, flags.DryRun, time.Since(start), log)
-	if p.rejected > 0 && saveErr == nil && !flags.DryRun {
+	printTotals(p, flags.DryRun, elapsed, log)
+	if p.rejected > 0 && p.saveErr == nil && !flags.DryRun {
 		fmt.Fprintf(log, "rejected lines and the reasons were appended to %s\n", flags.Rejected)
-		summary.RejectedFile = flags.Rejected
+	}
+}
+
+// exitError returns the error that gives an import its exit code, or nil if it has accepted every line.
+func exitError(p tracker, isDryRun bool) error {
+	cause := cmp.Or(p.failure, command.ErrInterrupted)
+
+	switch {
+	case isComplete(p) && p.rejected > 0:
+		return command.Exit(command.Failed, nil)
+	case isComplete(p):
+		return nil
+	case isDryRun:
+		return command.Exit(command.Incomplete, cause)
+	case isRefused(p):
+		return command.Exit(command.Incomplete, fmt.Errorf("nothing imported: %w", cause))
 	}
 
-	if flags.DryRun && !summary.Complete {
-		return summary, command.Exit(command.Incomplete, cmp.Or(failure, command.ErrInterrupted))
-	}
-	if errors.Is(failure, errInput) && p.done.line == 0 && !anyLines {
-		return summary, command.Exit(command.Incomplete, fmt.Errorf("nothing imported: %w", failure))
-	}
-	if !summary.Complete {
-		next := p.done.line + 1
-		summary.Resume = []string{"--first", strconv.Itoa(next)}
-		err := fmt.Errorf("import incomplete: %w; all lines before %d are done, resume with --first %d",
-			cmp.Or(failure, command.ErrInterrupted), next, next)
-		return summary, command.Exit(command.Incomplete, err)
-	}
-	if p.rejected > 0 {
-		return summary, command.Exit(command.Failed, nil)
-	}
-
-	return summary, nil
+	next := resumeLine(p)
+	return command.Exit(command.Incomplete,
+		fmt.Errorf("import incomplete: %w; all lines before %d are done, resume with --first %d", cause, next, next))
 }
 
 // countBatch adds a batch to the progress and returns its rejected lines.

@@ -4,26 +4,19 @@ package importer
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
+	"time"
 
 	"tandem/cli/internal/command"
 	"tandem/cli/internal/lookup"
 	"tandem/cli/userfile"
-	"tandem/cli/userfile/codec"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
 	"tandem/internal/scratch"
-	"tandem/shard"
-	"tandem/shard/attributes"
-	"tandem/wire"
 	"tandem/wire/proc"
 )
 
@@ -108,10 +101,12 @@ func Run(std command.Streams, given Flags) error {
 	askUnique := func() ([]string, bool, error) { return httpapi.UniqueFields(httpapi.WithContext(ctx, gateway)) }
 	go cutBatches(ctx, readInput(ctx, in, gateway, flags, tempDir, pool.Notes), askUnique, flags, pool.Batches)
 
-	summary, err := collectResults(flags, size, pool, cancel, std.Log)
-	command.PrintSummary(std.Out, flags.SummaryFlags, summary)
+	start := time.Now()
+	results := collectResults(flags, size, pool, cancel, std.Log)
+	printResults(results, flags, time.Since(start), std.Log)
+	command.PrintSummary(std.Out, flags.SummaryFlags, summarize(results, flags, start))
 
-	return err
+	return exitError(results, flags.DryRun)
 }
 
 // withDefaults fills in the flags whose defaults depend on --from or --match.
@@ -146,131 +141,4 @@ func checkInput(in io.Reader, rejected string) (int64, error) {
 	}
 
 	return info.Size(), nil
-}
-
-// maxInvalidStart is how many invalid lines a file may start with before the import gives up on it.
-const maxInvalidStart = 1000
-
-// fileUser is one user read from the input.
-type fileUser struct {
-	userfile.Record
-	// offset is roughly how many input bytes have been read, for estimating the remaining time. It stays 0 until more
-	// has been read than userfile.Open consumed. For a workbook it is always 0, because Open consumes the whole file.
-	offset int64
-
-	mayBeKnown bool // it has no id of its own, and the cluster may have had users before the import
-}
-
-// userReader returns the next user, or io.EOF at the end. Any error is final.
-type userReader func() (fileUser, error)
-
-// readInput returns a reader of the users from --first on. It opens the input at the first call, which may block. It
-// makes credentials private before it returns the first valid user, and so not for a file that is refused.
-func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags Flags, tempDir string,
-	notes chan<- string) userReader {
-	options := flags.Options
-	options.TempDir, options.Replaces = tempDir, flags.OnConflict == conflictReplace
-	options.Merges = flags.OnConflict == conflictMerge && !flags.isImplied
-	options.Note = func(note string) {
-		select {
-		case notes <- note:
-		case <-ctx.Done():
-		}
-	}
-
-	var offset int64
-	counted := codec.ReaderFunc(func(p []byte) (int, error) {
-		n, err := in.Read(p)
-		offset += int64(n)
-		return n, err
-	})
-
-	var next userfile.Reader
-	var decoder api.UserDecoder
-	var opened int64 // bytes that userfile.Open consumed; for a workbook, the whole file
-	// anyValid is whether a valid user has been seen. It starts as true in a resumed import, so that maxInvalidStart
-	// does not apply there.
-	anyValid := flags.First > 1
-	invalid := 0
-	isPrepared, wasEmpty := false, false
-	isOnline := !flags.DryRun || options.Merges
-	if isOnline {
-		options.PrivateKeys = func() ([]string, error) { return httpapi.PrivateKeys(httpapi.WithContext(ctx, gateway)) }
-	}
-	var links map[string]string
-	secrets := map[string]bool{}
-
-	return func() (user fileUser, err error) {
-		if next == nil {
-			var read userfile.Reader
-			read, err = userfile.Open(counted, options)
-			opened = offset
-			next = read
-			if !flags.TrustEdits {
-				next = compareRows(read, tempDir)
-			}
-		}
-		if invalid == maxInvalidStart {
-			err = fmt.Errorf("none of the first %d users is valid; see the reasons above", invalid)
-		}
-
-		for err == nil {
-			user.Record, err = next()
-			if user.Line >= flags.First {
-				break
-			}
-		}
-		if err != nil {
-			return fileUser{}, err
-		}
-		if offset > opened && user.Change.Base == "" { // an editable export is read ahead
-			user.offset = offset
-		}
-
-		mustValidate := flags.DryRun || !anyValid || user.OnlyChanges || flags.Match != ""
-		if user.Malformed == nil && user.Invalid == nil && mustValidate {
-			user.Invalid = validateUser(&decoder, user.Text)
-		}
-		isValid := user.Malformed == nil && user.Invalid == nil
-		anyValid = anyValid || isValid
-		if !anyValid {
-			invalid++
-		}
-
-		if anyValid && !isPrepared {
-			isPrepared = true
-			wasEmpty = user.FormerID != "" && isOnline && isEmptyCluster(ctx, gateway)
-			err = markCredentials(httpapi.WithContext(ctx, gateway), flags, options.Note)
-		}
-		if isValid && err == nil {
-			err = markSecrets(httpapi.WithContext(ctx, gateway), user.Secrets, secrets, flags, options.Note)
-		}
-		user.mayBeKnown = isValid && user.FormerID != "" && !wasEmpty && flags.Match == ""
-
-		if user.HashOf != "" && links == nil && (isOnline || options.Replaces) {
-			links = readLinks(ctx, flags.Flags, options.Note)
-		}
-		if id, isLinked := links[user.HashOf]; isLinked {
-			user.Text, user.ID = withID(user.Text, id), id
-		}
-
-		return user, err
-	}
-}
-
-// validateUser applies a gateway's rules for a new user. The file's reader knows whether that needs a group.
-func validateUser(decoder *api.UserDecoder, text []byte) error {
-	user, _, bad, err := api.DecodeUser(decoder, text, wire.HasName|wire.HasEmail)
-	if user.Attributes != "" && shard.RecordText((*shard.Record)(&user)) > shard.MaxText {
-		bad = append(bad, api.FieldError{Field: "attributes", Detail: attributes.TooLarge})
-	}
-	if err != nil || len(bad) == 0 {
-		return err
-	}
-
-	var reasons []string
-	for _, field := range bad {
-		reasons = append(reasons, strings.TrimPrefix(field.Field+": "+field.Detail, ": "))
-	}
-	return errors.New(strings.Join(reasons, "; "))
 }

@@ -17,65 +17,81 @@ import (
 func otherMembers(user *Object, record []members.Member, l *Layout, rules Rules, isRow bool) (others []members.Member) {
 	// A list in which --map finds the email is not what Tandem calls attributes.
 	if column := l.Columns[Attributes]; column == l.Columns[Email] && user.Values[Attributes].Kind() == '[' {
-		user.Values[Attributes], user.uses[column] = nil, unused
+		user.Values[Attributes] = nil
+		user.uses[column] = unused
 	}
 
 	for i, member := range record {
-		member.Name = cmp.Or(l.spellings[i], member.Name)
-		if l.paths[i] != nil && rules.KeepOthers {
-			member.Name = l.paths[i][0]
-		}
+		path, kind := l.paths[i], l.Types[i]
+		left := len(record) - i // room for all remaining members saves allocations
 
-		isAttribute := rules.KeepOthers && !l.omitted[i] && user.uses[i] != taken
-		if isRow && isAttribute && l.Types[i] == "" {
-			path := l.paths[i]
-			if path == nil {
-				path = []string{member.Name}
-			}
-			user.UntypedColumns = append(slices.Grow(user.UntypedColumns, len(record)-i), path)
+		member.Name = cmp.Or(l.spellings[i], member.Name)
+		if path != nil && rules.KeepOthers {
+			member.Name = path[0]
 		}
-		if isRow && isAttribute && len(l.paths[i]) > 1 {
-			user.NestedColumns = append(user.NestedColumns, l.paths[i])
+		if isAttribute := rules.KeepOthers && !l.omitted[i] && user.uses[i] != taken; isRow && isAttribute {
+			addColumn(user, member.Name, path, kind, left)
 		}
 
 		switch {
 		case l.omitted[i]:
 			user.Omitted = append(user.Omitted, record[i].Name)
-			if l.paths[i] != nil && IsAmong(rules.Omit, l.paths[i][0]) {
-				user.Omitted = append(user.Omitted, l.paths[i][0])
+			if path != nil && IsAmong(rules.Omit, path[0]) {
+				user.Omitted = append(user.Omitted, path[0])
 			}
+			continue
 		case user.uses[i] == taken || isMeta(member):
+			continue
 		case !rules.KeepOthers || l.System.OnlyHash:
 			if user.uses[i] == unused {
 				user.Ignored = append(user.Ignored, member.Name)
 			}
+			continue
 		case members.IsEmpty(member.Value) && (isRow || slices.Contains(l.System.Private, member.Name)):
-			user.Cleared = append(slices.Grow(user.Cleared, len(record)-i), member.Name)
-		default:
-			member.Value = systems.Typed(l.System, member)
-			if isRow && isNull(member.Value) {
-				user.Null = members.Text(member.Value)
-			} else if l.Types[i] == "" && member.Value.Kind() == record[i].Value.Kind() {
-				user.uses[i] = verbatim
-			}
-			if l.Types[i] != "" {
-				value, assumesUTC, err := Cast(member.Value, l.Types[i], rules)
-				if err != nil {
-					user.Invalid = cmp.Or(user.Invalid, fmt.Errorf("%.40q: %w", record[i].Name, err))
-				} else {
-					member.Value, user.AssumesUTC = value, user.AssumesUTC || assumesUTC
-				}
-			}
+			user.Cleared = append(slices.Grow(user.Cleared, left), member.Name)
+			continue
+		}
 
-			if len(l.paths[i]) > 1 {
-				others = addNested(others, l.paths[i], member.Value)
+		// The member becomes an attribute, with the type that its system or --type gives it.
+		member.Value = systems.Typed(l.System, member)
+		if isRow && isNull(member.Value) {
+			user.Null = members.Text(member.Value)
+		} else if kind == "" && member.Value.Kind() == record[i].Value.Kind() {
+			user.uses[i] = verbatim
+		}
+		if kind != "" {
+			if value, assumesUTC, err := Cast(member.Value, kind, rules); err != nil {
+				user.Invalid = cmp.Or(user.Invalid, fmt.Errorf("%.40q: %w", record[i].Name, err))
 			} else {
-				others = append(slices.Grow(others, len(record)-i), member)
+				member.Value = value
+				user.AssumesUTC = user.AssumesUTC || assumesUTC
 			}
+		}
+
+		if len(path) > 1 {
+			others = addNested(others, path, member.Value)
+		} else {
+			others = append(slices.Grow(others, left), member)
 		}
 	}
 
 	return others
+}
+
+// addColumn lists a row's attribute as untyped if it has no kind from --type, and as nested if its path leads into an
+// object. A nil path stands for the name. left is the most columns that may yet be added.
+func addColumn(user *Object, name string, path []string, kind string, left int) {
+	if len(path) > 1 {
+		user.NestedColumns = append(user.NestedColumns, path)
+	}
+	if kind != "" {
+		return
+	}
+
+	if path == nil {
+		path = []string{name}
+	}
+	user.UntypedColumns = append(slices.Grow(user.UntypedColumns, left), path)
 }
 
 // addNested adds a value at a path. If another is in its way, a key is repeated, which makes the user invalid.
