@@ -99,7 +99,8 @@ func planRun(c runCommand) (runCommand, runPlan, error) {
 	memory := rig.MemoryNeeded(plan.rate*c.Duration.Seconds(), c.Records, c.Check && plan.rate > 0)
 	memoryErr := rig.CheckMemory(memory, rig.AvailableMemory())
 
-	err := cmp.Or(checkConflicts(c, c.Direct || plan.target.Direct != ""), rateErr, load.CheckFlags(c.Flags), targetErr,
+	direct := c.Direct || plan.target.Direct != ""
+	err := cmp.Or(checkConflicts(c, direct), checkFaultKinds(c), rateErr, load.CheckFlags(c.Flags), targetErr,
 		faultErr, checkCommands(c, plan.faults), sizeErr, assertErr, connectionsErr, memoryErr)
 
 	return c, plan, err
@@ -141,7 +142,7 @@ func checkRun(c runCommand) (rate float64, err error) {
 	return rate, err
 }
 
-// checkConflicts rejects flags that cannot be combined, and unknown kinds in --fault-command.
+// checkConflicts rejects flags that cannot be combined.
 func checkConflicts(c runCommand, direct bool) error {
 	conflict := ""
 	describesREST := len(c.Header)+len(c.Without) > 0 || c.Token+c.CA+c.Fields != ""
@@ -179,6 +180,11 @@ func checkConflicts(c runCommand, direct bool) error {
 		return fmt.Errorf("%w: conflicting flags: %s", rig.ErrSettings, conflict)
 	}
 
+	return nil
+}
+
+// checkFaultKinds rejects unknown kinds in --fault-command.
+func checkFaultKinds(c runCommand) error {
 	kinds := []string{cluster.FaultKill, cluster.FaultTerm, cluster.FaultStart, cluster.FaultPause,
 		cluster.FaultResume, cluster.FaultCut, cluster.FaultRefuse, cluster.FaultHeal}
 	for kind := range c.FaultCommand {

@@ -82,52 +82,54 @@ func describeUser(u workload.User) string {
 
 // stepUser reports whether a response is legal in state s, and returns the state after the operation.
 func stepUser(s UserState, in input, out output) (bool, UserState) {
+	absent := UserState{Known: true}
 	mayExist := !s.Known || s.Present
 	mustExist := s.Known && s.Present
-	mayMatch := in.Match == "" || !s.Known || s.Tag == in.Match || !s.Complete
-	updated := workload.Merge(s.User, in.User)
+	mayHaveAnyTag := !s.Known || !s.Complete
+	mayMatch := in.Match == "" || in.Match == s.Tag || mayHaveAnyTag
+	mayChange := mayExist && mayMatch
+
+	switch out.Status {
+	case http.StatusNotFound: // a conditional request for a missing user must fail with 412 instead
+		return !mustExist && in.Match == "", absent
+	case http.StatusConflict:
+		if !s.Known {
+			return true, UserState{Known: true, Present: true}
+		}
+		return s.Present, s
+	case http.StatusPreconditionFailed:
+		mustMatch := mustExist && s.Tag == in.Match
+		return in.Match != "" && !mustMatch, s
+	}
 
 	switch {
-	case out.Status == http.StatusNotFound:
-		// A conditional request for a missing user must fail with 412 instead.
-		return !mustExist && in.Match == "", UserState{Known: true}
-	case out.Status == http.StatusConflict:
-		if !s.Known {
-			s = UserState{Known: true, Present: true}
-		}
-		return mayExist, s
-	case out.Status == http.StatusPreconditionFailed:
-		return in.Match != "" && !(mustExist && s.Tag == in.Match), s
 	case in.Kind == workload.OpCreate:
 		return !mustExist && out.User == in.User, stored(out.User, out.Tag)
 	case in.Kind == workload.OpDelete:
-		return mayExist && mayMatch, UserState{Known: true}
+		return mayChange, absent
 	case out.User.ID == "": // an update whose response has no body
-		next := stored(updated, out.Tag)
+		next := stored(workload.Merge(s.User, in.User), out.Tag)
 		next.Complete = s.Complete
-		return mayExist && mayMatch, next
+		return mayChange, next
 	}
 
-	// The only remaining cases are a get or an update that returned the user.
-	want := s.User
+	// The only remaining cases are an update or a get that returned the user.
+	hasGivenFields := workload.Merge(out.User, in.User) == out.User
 	if in.Kind == workload.OpUpdate {
-		want = updated
-	}
-	legal := mayExist && (!s.Complete || want == out.User) && workload.Merge(out.User, in.User) == out.User
-
-	if in.Kind == workload.OpUpdate {
+		isExpected := hasGivenFields && (!s.Complete || out.User == workload.Merge(s.User, in.User))
 		// The ETag must change with the user. Only the removal of a missing attribute leaves the user as it is.
-		legal = legal && mayMatch && (out.Tag == "" || out.Tag != s.Tag || out.User == s.User)
-	} else if s.Tag != "" && out.Tag != "" {
-		legal = legal && s.Tag == out.Tag
+		isTagLegal := out.Tag == "" || out.Tag != s.Tag || out.User == s.User
+		return mayChange && isExpected && isTagLegal, stored(out.User, out.Tag)
 	}
 
+	isExpected := hasGivenFields && (!s.Complete || out.User == s.User)
+	isTagLegal := out.Tag == "" || s.Tag == "" || out.Tag == s.Tag
 	tag := out.Tag
 	if in.Kind == workload.OpGet && tag == "" {
 		tag = s.Tag // the items of a list carry no ETag
 	}
 
-	return legal, stored(out.User, tag)
+	return mayExist && isExpected && isTagLegal, stored(out.User, tag)
 }
 
 // applyUnacknowledged returns the state after a write without a response, assuming that it executes now.
