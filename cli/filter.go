@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"reflect"
 	"strconv"
 	"strings"
 
@@ -25,17 +26,17 @@ func parseSoughtEmail(text string) (soughtEmail, error) {
 	return soughtEmail(text), nil
 }
 
-// searchFlags select the users of a list, a count or an export. The flag for an attribute is not --attribute, because
-// one more letter would make it another flag of the same commands.
+// searchFlags select the users of a list, a count or an export. The tag parameter names a flag's row in api.Parameters.
+// The flag for an attribute is not --attribute, because one more letter would make it another flag of these commands.
 type searchFlags struct {
-	Filter        *exactText  `help:"Only the users that match this filter, such as 'attributes.plan!=free AND group<7'. Scans, unless an index serves it." placeholder:"FILTER" env:"-"`
-	Email         soughtEmail `help:"Only the users with this email, ignoring ASCII case. Needs the email index, or unique emails." placeholder:"EMAIL" env:"-"`
-	Group         *decimal    `help:"Only the users of this group. Needs the group index, unless another flag selects users too." placeholder:"N" env:"-"`
-	Search        *exactText  `help:"Only the users whose name or email contains these words, ignoring case and accents." short:"q" placeholder:"TEXT" env:"-"`
-	Where         []exactText `help:"Only the users whose attribute KEY is TEXT, or is an array that contains it. Repeatable." placeholder:"KEY=TEXT" sep:"none" env:"-"`
-	CreatedAfter  *exactText  `help:"Only the users created after this RFC 3339 time, or the start of this date in UTC." placeholder:"TIME" env:"-"`
-	CreatedBefore *exactText  `help:"Only the users created before this RFC 3339 time, or the start of this date in UTC." placeholder:"TIME" env:"-"`
-	UpdatedAfter  *exactText  `help:"Only the users last updated after this RFC 3339 time, or the start of this date in UTC." placeholder:"TIME" env:"-"`
+	Filter        *exactText  `parameter:"filter" help:"Only the users that match this filter, such as 'attributes.plan!=free AND group<7'. Scans, unless an index serves it." placeholder:"FILTER" env:"-"`
+	Email         soughtEmail `parameter:"email" help:"Only the users with this email, ignoring ASCII case. Needs the email index, or unique emails." placeholder:"EMAIL" env:"-"`
+	Group         *decimal    `parameter:"group" help:"Only the users of this group. Needs the group index, unless another flag selects users too." placeholder:"N" env:"-"`
+	Search        *exactText  `parameter:"q" help:"Only the users whose name or email contains these words, ignoring case and accents." short:"q" placeholder:"TEXT" env:"-"`
+	Where         []exactText `parameter:"attributes.*" help:"Only the users whose attribute KEY is TEXT, or is an array that contains it. Repeatable." placeholder:"KEY=TEXT" sep:"none" env:"-"`
+	CreatedAfter  *exactText  `parameter:"created_after" help:"Only the users created after this RFC 3339 time, or the start of this date in UTC." placeholder:"TIME" env:"-"`
+	CreatedBefore *exactText  `parameter:"created_before" help:"Only the users created before this RFC 3339 time, or the start of this date in UTC." placeholder:"TIME" env:"-"`
+	UpdatedAfter  *exactText  `parameter:"updated_after" help:"Only the users last updated after this RFC 3339 time, or the start of this date in UTC." placeholder:"TIME" env:"-"`
 }
 
 // Validate is called by kong. It leaves the values to the gateway, which also rejects an empty text or time.
@@ -49,7 +50,14 @@ func (flags searchFlags) Validate(parsed *kong.Context) error {
 		}
 	}
 
-	return refuseRepeats(parsed, "filter", "email", "group", "search", "created-after", "created-before", "updated-after")
+	var single []string
+	for _, flag := range parsed.Flags() {
+		if flag.Tag.Has("parameter") && !flag.IsSlice() {
+			single = append(single, flag.Name)
+		}
+	}
+
+	return refuseRepeats(parsed, single...)
 }
 
 // showingWarnings returns a client that prints the gateway's warning about a query once, although every page has it.
@@ -66,31 +74,31 @@ func showingWarnings(gateway httpapi.Client, log io.Writer) httpapi.Client {
 }
 
 // scans reports whether any filter needs a scan.
-func (flags searchFlags) scans() bool {
-	indexed := searchFlags{Email: flags.Email, Group: flags.Group}
+func (flags searchFlags) scans() bool { return api.SearchParametersIn(searchQuery(flags)) != nil }
 
-	return len(searchQuery(flags)) > len(searchQuery(indexed))
-}
-
-// searchQuery returns a new query with the parameters of all filters.
+// searchQuery returns a new query with the parameter of each flag that is given.
 func searchQuery(flags searchFlags) url.Values {
 	query := url.Values{}
-	if flags.Email != "" {
-		query.Set("email", string(flags.Email))
-	}
-	if flags.Group != nil {
-		query.Set("group", strconv.FormatInt(int64(*flags.Group), 10))
-	}
-
-	for name, value := range map[string]*exactText{"filter": flags.Filter, "q": flags.Search,
-		"created_after": flags.CreatedAfter, "created_before": flags.CreatedBefore, "updated_after": flags.UpdatedAfter} {
-		if value != nil {
-			query.Set(name, string(*value))
+	all := reflect.ValueOf(flags)
+	for i := range all.NumField() {
+		if all.Field(i).IsZero() {
+			continue
 		}
-	}
-	for _, pair := range flags.Where {
-		key, text, _ := strings.Cut(string(pair), "=")
-		query.Add("attributes."+key, text)
+
+		name := all.Type().Field(i).Tag.Get("parameter")
+		switch value := all.Field(i).Interface().(type) {
+		case *exactText:
+			query.Set(name, string(*value))
+		case soughtEmail:
+			query.Set(name, string(value))
+		case *decimal:
+			query.Set(name, strconv.FormatInt(int64(*value), 10))
+		case []exactText: // each KEY replaces the * in the name
+			for _, pair := range value {
+				key, text, _ := strings.Cut(string(pair), "=")
+				query.Add(strings.TrimSuffix(name, "*")+key, text)
+			}
+		}
 	}
 
 	return query

@@ -2,10 +2,12 @@ package cli
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,6 +46,52 @@ func TestFilterFlags(t *testing.T) {
 			if len(listed) != 1 || listed[0].ID != id || count != "1\n" ||
 				strings.Count(exported.String(), "\n") != 1 || !strings.Contains(exported.String(), id) {
 				t.Errorf("%q: listed %v, counted %q, exported %q; want %s: %s", args, listed, count, &exported, id, &log)
+			}
+		}
+	}
+}
+
+func TestEachParameterThatSelectsUsersHasAFlag(t *testing.T) {
+	t.Parallel()
+	hasFlag := map[string]bool{"order_by": true} // only a list has it, among its own flags
+
+	for field := range reflect.TypeFor[searchFlags]().Fields() {
+		name := field.Tag.Get("parameter")
+		hasFlag[name] = true
+		if api.ParameterOf(name).Kind == 0 {
+			t.Errorf("searchFlags.%s has the tag parameter:%q; correct it, or add a row to Parameters in "+
+				"gateway/api/parameters.go", field.Name, name)
+		}
+
+		var flags searchFlags
+		examples := []any{new(exactText), soughtEmail("x"), new(decimal), []exactText{"*=x"}}
+		for _, example := range examples {
+			if value := reflect.ValueOf(example); value.Type() == field.Type {
+				reflect.ValueOf(&flags).Elem().FieldByIndex(field.Index).Set(value)
+			}
+		}
+		if !searchQuery(flags).Has(name) {
+			t.Errorf("searchFlags.%s sets no parameter; add its type to searchQuery and to this test", field.Name)
+		}
+	}
+
+	for _, p := range api.Parameters {
+		if p.Kind != api.Paging && p.Kind != api.Option && !hasFlag[p.Name] {
+			t.Errorf("add a field with the tag parameter:%q to searchFlags in cli/filter.go", p.Name)
+		}
+	}
+}
+
+func TestOnlyTheParameterForAttributesMayBeRepeated(t *testing.T) {
+	t.Parallel()
+	parser := kong.Must(&commands{}, grammarOptions(io.Discard, io.Discard)...)
+
+	for flag, wantRefused := range map[string]bool{"--filter=a": true, "--email=a": true, "--group=1": true,
+		"--search=a": true, "--updated-after=2026-01-31": true, "--where=a=b": false} {
+		for _, name := range []string{"user list", "user count", "export"} {
+			_, err := parser.Parse(append(strings.Fields(name), flag, flag))
+			if refused := strings.Contains(fmt.Sprint(err), "only once"); refused != wantRefused {
+				t.Errorf("%s with %s twice: got the error %v, want a refusal: %t", name, flag, err, wantRefused)
 			}
 		}
 	}

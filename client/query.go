@@ -250,14 +250,16 @@ func filterOf(q Query) (url.Values, error) {
 	for key, text := range q.Attributes {
 		values.Set(api.AttributePrefix+key, text)
 	}
-
-	bounds := map[string]time.Time{"created_after": q.CreatedAfter, "created_before": q.CreatedBefore,
-		"updated_after": q.UpdatedAfter}
-	for name, bound := range bounds {
-		if !bound.IsZero() {
-			values.Set(name, bound.UTC().Format(time.RFC3339Nano))
-		}
-	}
+	setTime(values, "created_after", q.CreatedAfter)
+	setTime(values, "created_before", q.CreatedBefore)
+	setTime(values, "updated_after", q.UpdatedAfter)
 
 	return values, nil
+}
+
+// setTime sets a parameter to a time, unless that is zero.
+func setTime(values url.Values, name string, t time.Time) {
+	if !t.IsZero() {
+		values.Set(name, t.UTC().Format(time.RFC3339Nano))
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
+// Protocol version 5 has frozen the elements of a Query. Any further condition travels as a term of the Selection.
 var (
 	attributeElements = []Shape{{Name: "key", Type: String}, {Name: "text", Type: String}}
 	queryElements     = []Shape{

@@ -70,11 +70,9 @@ func ScanTimeout(ctx context.Context) time.Duration {
 	return max(api.ScanTimeout, time.Until(deadline))
 }
 
-func isGeneral(query url.Values) bool { return query.Has("filter") || query.Has("order_by") }
-
 // ListUsers returns one page of users. It does not retry, so that the caller can ask for a smaller page.
 func ListUsers(c Client, query url.Values) (page Page, err error) {
-	got, err := send(c, request{method: http.MethodGet, path: usersURL(c, "", query), mayScan: isGeneral(query),
+	got, err := send(c, request{method: http.MethodGet, path: usersURL(c, "", query), mayScan: api.IsGeneral(query),
 		once: true})
 	if err != nil {
 		return page, err
@@ -90,7 +88,7 @@ func ListUsers(c Client, query url.Values) (page Page, err error) {
 // ReadUsers returns the users that a query selects, and the cursor of the next page if there is one. Unlike ListUsers,
 // it decodes the users and retries after temporary failures.
 func ReadUsers(c Client, query url.Values) (users []api.User, next string, err error) {
-	got, err := send(c, request{method: http.MethodGet, path: usersURL(c, "", query), mayScan: isGeneral(query)})
+	got, err := send(c, request{method: http.MethodGet, path: usersURL(c, "", query), mayScan: api.IsGeneral(query)})
 	if err == nil {
 		reportWarning(c, got)
 		next, err = decodePage(got, &users)

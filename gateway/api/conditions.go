@@ -18,8 +18,8 @@ type Condition struct {
 
 // ConditionsOf returns the conditions of a filter in their order, or nil if it is invalid.
 func ConditionsOf(filter string) (conditions []Condition) {
-	branches, malformed := parseBranches(filter)
-	if malformed != nil || emitTerms(branches, filter) != nil {
+	branches, err := parseBranches(filter)
+	if err != nil || emitTerms(branches, filter) != nil {
 		return nil
 	}
 

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,62 +27,71 @@ type branch struct {
 	terms        []search.Term // it holds if one of them does; a group has none, and continues with its first operand
 }
 
-// label is the offset of an operand in its filter, or a verdict on the user.
+// label says where a filter continues: at the operand with that offset, or with one of the two verdicts on the user.
 type label int
 
-const selectUser, rejectUser label = -1, -2
+// The verdicts are negative, and so differ from every offset.
+const (
+	selectUser label = -1
+	rejectUser label = -2
+)
 
-// parseBranches checks the syntax and the limits of a filter that is not blank, and returns its branches.
-func parseBranches(text string) ([]branch, *fault) {
+// parseBranches checks the syntax and the limits of a filter that is not blank. It returns the branches in the order of
+// the text, so the operands of a group follow the group's own branch.
+func parseBranches(text string) ([]branch, error) {
 	if len(text) > maxFilterBytes {
-		return nil, &fault{maxFilterBytes, fmt.Sprintf("at most %d bytes", maxFilterBytes)}
+		return nil, expectedAt(maxFilterBytes, fmt.Sprintf("at most %d bytes", maxFilterBytes))
 	}
 	for i, r := range text {
 		if r == utf8.RuneError && !strings.HasPrefix(text[i:], string(r)) {
-			return nil, &fault{i, "UTF-8"}
+			return nil, expectedAt(i, "UTF-8")
 		}
 	}
 	tree, err := filterParser.ParseString("", text)
 	if err != nil {
-		return nil, syntaxFault(text, err)
+		return nil, explainSyntax(text, err)
 	}
 
-	branches := branchesOf(tree, branch{holds: selectUser, fails: rejectUser, depth: -1})
-	for i, conditions := 0, 0; i < len(branches); i++ {
-		b := branches[i]
-		if b.Call != "" {
-			rewriteCall(b.operand, text)
+	branches := branchesOf(tree, branch{holds: selectUser, fails: rejectUser})
+	conditions := 0
+	for i := 0; i < len(branches); i++ { // each group inserts its operands
+		normalize(branches[i].operand, text)
+		if isNegated(branches[i].operand) {
+			negate(&branches[i])
 		}
+
+		b := branches[i]
 		if b.Group == nil {
 			conditions += max(1, len(b.Values))
-		} else if b.depth < maxFilterDepth {
-			branches = slices.Insert(branches, i+1, branchesOf(b.Group, b)...)
-		} else {
-			return nil, &fault{b.Pos.Offset, fmt.Sprintf("parentheses nested at most %d deep", maxFilterDepth)}
+			if conditions > maxFilterConditions {
+				return nil, expectedAt(b.Pos.Offset, fmt.Sprintf("at most %d conditions", maxFilterConditions))
+			}
+			continue
 		}
-		if conditions > maxFilterConditions {
-			return nil, &fault{b.Pos.Offset, fmt.Sprintf("at most %d conditions", maxFilterConditions)}
+
+		b.depth++
+		if b.depth > maxFilterDepth {
+			return nil, expectedAt(b.Pos.Offset, fmt.Sprintf("parentheses nested at most %d deep", maxFilterDepth))
 		}
+		branches = slices.Insert(branches, i+1, branchesOf(b.Group, b)...)
 	}
 
 	return branches, nil
 }
 
-// branchesOf returns the operands of a group, given the branch of the whole group.
+// branchesOf returns the operands of a group, without their own negations. They inherit what they do not set from
+// whole.
 func branchesOf(group *conjunction, whole branch) (branches []branch) {
 	for i, clause := range group.All {
 		for j, o := range clause.Any {
-			b := branch{operand: o, clause: clause, holds: whole.holds, fails: whole.fails, depth: whole.depth + 1,
-				negated: whole.negated}
-			if i+1 < len(group.All) {
+			b := whole
+			b.operand = o
+			b.clause = clause
+			if i+1 < len(group.All) { // the next clause must hold too
 				b.holds = label(group.All[i+1].Any[0].Pos.Offset)
 			}
-			if j+1 < len(clause.Any) {
+			if j+1 < len(clause.Any) { // the next alternative may hold instead
 				b.fails = label(clause.Any[j+1].Pos.Offset)
-			}
-			if isNegated(o) {
-				b.holds, b.fails = b.fails, b.holds
-				b.negated = !b.negated
 			}
 			branches = append(branches, b)
 		}
@@ -92,51 +100,77 @@ func branchesOf(group *conjunction, whole branch) (branches []branch) {
 	return branches
 }
 
-// isNegated reports whether an operand has either NOT or a minus, and takes the minus off its subject.
-func isNegated(o *operand) bool {
-	if w := o.Subject; w != nil && len(w.Text) > 1 && w.Text[0] == '-' {
-		w.Text, o.Minus = w.Text[1:], true
-		w.Pos.Offset++
-	}
+// normalize takes apart what the lexer reads as one token. A leading minus moves to Minus, and a call becomes a
+// comparison with the function as its operator.
+func normalize(o *operand, text string) {
+	switch {
+	case o.Call != "":
+		function, field, _ := strings.Cut(strings.Trim(o.Call, "-,"), "(")
+		o.Minus = strings.HasPrefix(o.Call, "-")
+		o.Subject = &word{Text: strings.TrimSpace(field)}
+		o.Subject.Pos.Offset = strings.LastIndex(text[:o.Affix.Pos.Offset], o.Subject.Text)
+		o.Op = strings.TrimSpace(function)
+		o.Values = []*word{o.Affix}
 
-	return o.Not != (o.Minus || strings.HasPrefix(o.Call, "-"))
+	case o.Subject != nil && len(o.Subject.Text) > 1 && o.Subject.Text[0] == '-':
+		o.Minus = true
+		o.Subject.Text = o.Subject.Text[1:]
+		o.Subject.Pos.Offset++
+	}
 }
 
-// rewriteCall gives a call the form of a comparison, with the function as its operator.
-func rewriteCall(o *operand, text string) {
-	function, field, _ := strings.Cut(strings.Trim(o.Call, "-,"), "(")
-	o.Op, o.Values = strings.TrimSpace(function), []*word{o.Affix}
-	o.Subject = &word{Text: strings.TrimSpace(field)}
-	o.Subject.Pos.Offset = strings.LastIndex(text[:o.Affix.Pos.Offset], o.Subject.Text)
+// isNegated reports whether a normalized operand has either NOT or a minus.
+func isNegated(o *operand) bool { return o.Not != o.Minus }
+
+func negate(b *branch) {
+	b.holds, b.fails = b.fails, b.holds
+	b.negated = !b.negated
 }
 
 // emitTerms sets the terms of each branch, without their jumps.
-func emitTerms(branches []branch, text string) *fault {
+func emitTerms(branches []branch, text string) error {
 	for i := range branches {
 		b := &branches[i]
-		if b.Op != "" {
+		switch {
+		case b.Group != nil: // its operands have the terms
+
+		case b.Op == "":
+			if err := unquote(b.Subject); err != nil {
+				return err
+			}
+			sought, err := parseBareWord(b.Subject, text)
+			if err != nil {
+				return err
+			}
+			if len(search.AppendFolded(nil, sought)) == 0 {
+				return expectedAt(b.Subject.Pos.Offset, "a text to search for")
+			}
+			b.terms = []search.Term{{Op: search.Contains, Value: search.Quote(sought)}}
+
+		default:
 			name, keys, ok := parseField(b.Subject.Text)
 			if !ok {
 				return unknownField(b.Subject)
 			}
+			field := search.Path(name, keys...)
+
 			for _, value := range b.Values {
-				misquoted := unquote(value)
-				term, f := parseComparison(search.Path(name, keys...), b.operand, value, text)
-				if misquoted != nil || f != nil {
-					return cmp.Or(misquoted, f)
+				if err := unquote(value); err != nil {
+					return err
 				}
+				if err := checkComparison(field, b.operand, value, text); err != nil {
+					return err
+				}
+				term, err := parseComparison(field, b.operand, value)
+				if err != nil {
+					return err
+				}
+
 				b.terms = append(b.terms, term)
 				if term.Op == search.Has { // an object has its keys
-					b.terms = append(b.terms, search.Term{Field: search.Path(term.Field, value.literal), Op: search.Present})
+					b.terms = append(b.terms, search.Term{Field: search.Path(field, value.literal), Op: search.Present})
 				}
 			}
-		} else if b.Subject != nil {
-			misquoted := unquote(b.Subject)
-			sought, f := parseBareWord(b.Subject, text)
-			if misquoted != nil || f != nil || len(search.AppendFolded(nil, sought)) == 0 {
-				return cmp.Or(misquoted, f, &fault{b.Subject.Pos.Offset, "a text to search for"})
-			}
-			b.terms = []search.Term{{Op: search.Contains, Value: search.Quote(sought)}}
 		}
 	}
 
@@ -150,8 +184,9 @@ func resolveJumps(branches []branch) (terms []search.Term) {
 		for i, t := range slices.Backward(b.terms) {
 			here := len(terms) + 1
 			remaining[rejectUser] = here // a jump of 0 rejects
-			t.Then, t.Else = uint64(here-remaining[b.holds]), uint64(here-remaining[b.fails])
-			if i+1 < len(b.terms) {
+			t.Then = uint64(here - remaining[b.holds])
+			t.Else = uint64(here - remaining[b.fails])
+			if i+1 < len(b.terms) { // the branch's next term may hold instead
 				t.Else = 1
 			}
 			terms = append(terms, t)
@@ -183,8 +218,9 @@ func emptyFields(branches []branch) (fields []string) {
 // isBesideAbsence reports whether a branch has the alternative NOT FIELD:*, which selects the empty values on purpose.
 func isBesideAbsence(branches []branch, b branch, field string) bool {
 	for _, other := range branches {
-		testsPresence := slices.Equal(other.terms, []search.Term{{Field: field, Op: search.Present}})
-		if testsPresence && other.negated && other.clause == b.clause && other.fails == b.holds {
+		isPresence := slices.Equal(other.terms, []search.Term{{Field: field, Op: search.Present}})
+		isAlternative := other.clause == b.clause && other.fails == b.holds
+		if isPresence && other.negated && isAlternative {
 			return true
 		}
 	}

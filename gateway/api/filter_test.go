@@ -49,8 +49,10 @@ func selects(filter string, user shard.Record) (bool, []FieldError) {
 func TestFilterMeanings(t *testing.T) {
 	for want, filters := range filterMeanings {
 		for _, filter := range filters {
-			if got, bad := selects(filter, zoe); got != want || bad != nil {
-				t.Errorf("%s: got %v %v, want %v", filter, got, bad, want)
+			if got, bad := selects(filter, zoe); bad != nil {
+				t.Errorf("%s is refused: %v", filter, bad)
+			} else if got != want {
+				t.Errorf("%s: got %v, want %v", filter, got, want)
 			}
 		}
 	}
@@ -60,8 +62,11 @@ func TestAnInvalidFilterHasAPosition(t *testing.T) {
 	for _, marked := range invalidFilters {
 		before, after, _ := strings.Cut(marked, "^")
 		q, bad := ParseListQuery(url.Values{"filter": {before + after}})
-		if len(bad) != 1 || q.Position != utf8.RuneCountInString(before)+1 {
-			t.Errorf("%.80s: got %v", marked, bad)
+		if len(bad) != 1 {
+			t.Errorf("%.80s: got the errors %v, want one", marked, bad)
+		}
+		if want := utf8.RuneCountInString(before) + 1; q.Position != want {
+			t.Errorf("%.80s: got the position %d, want %d", marked, q.Position, want)
 		}
 	}
 }
@@ -72,8 +77,10 @@ func TestAnErrorShowsTheRightForm(t *testing.T) {
 		`id IN ("a","b")`:               expectedList, `id not in (a, b)`: expectedList, `id=("a","b")`: expectedList,
 		`id=("a", "b")`: expectedList, `group=(1,2)`: expectedList, `plan=pro`: "attributes.plan",
 		`email=*@acme.example`: "ends_with", `created<now()`: expectedFunction, `no_such(name, "a")`: expectedFunction} {
-		if _, bad := selects(filter, zoe); len(bad) != 1 || !strings.Contains(bad[0].Detail, form) {
-			t.Errorf("%s: got %v, want %s", filter, bad, form)
+		if _, bad := selects(filter, zoe); len(bad) != 1 {
+			t.Errorf("%s: got the errors %v, want one", filter, bad)
+		} else if !strings.Contains(bad[0].Detail, form) {
+			t.Errorf("%s: got %q, want it to show %q", filter, bad[0].Detail, form)
 		}
 	}
 }
@@ -103,18 +110,29 @@ func FuzzFilter(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		q, bad := ParseListQuery(url.Values{"filter": {text}})
-		if (bad != nil) != (q.Position > 0) || q.Position > len(text)+1 || !search.IsValid(&q.Search) {
-			t.Fatalf("got %+v and %v", q, bad)
+		if (bad != nil) != (q.Position > 0) {
+			t.Fatalf("got the errors %v and the position %d, want both or neither", bad, q.Position)
 		}
+		if q.Position > len(text)+1 {
+			t.Fatalf("the position %d is past the end", q.Position)
+		}
+		if !search.IsValid(&q.Search) {
+			t.Fatalf("nodes would refuse %+v", q.Search)
+		}
+
 		plain, _ := selects(text, zoe)
-		if negated, refused := selects("NOT ("+text+")", zoe); q.Search.Terms != nil && refused == nil && negated == plain {
+		negated, refused := selects("NOT ("+text+")", zoe)
+		canBeNegated := q.Search.Terms != nil && refused == nil
+		if canBeNegated && negated == plain {
 			t.Errorf("got %v with and without NOT", plain)
 		}
 
 		if bound, err := BindFilter("name=?", []any{text}); err == nil && len(bound) <= maxFilterBytes {
-			same, bad := selects(bound, shard.Record{Name: text})
-			if other, _ := selects(bound, shard.Record{Name: text + "x"}); !same || other {
-				t.Errorf("%s: got %v for the name, %v for another, and %v", bound, same, other, bad)
+			if same, bad := selects(bound, shard.Record{Name: text}); !same {
+				t.Errorf("%s does not select that name; errors: %v", bound, bad)
+			}
+			if other, _ := selects(bound, shard.Record{Name: text + "x"}); other {
+				t.Errorf("%s selects another name", bound)
 			}
 		}
 	})

@@ -2,8 +2,10 @@ package api
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/alecthomas/participle/v2"
 	"github.com/alecthomas/participle/v2/lexer"
@@ -32,7 +34,7 @@ type (
 		Pos  lexer.Position
 		Text string `parser:"(?! 'AND' | 'OR' | 'NOT') @Word"`
 
-		literal string // see unquote
+		literal string // Text without its quotes and escapes; unquote sets it
 	}
 )
 
@@ -60,38 +62,53 @@ var (
 	endsInList       = regexp.MustCompile(`[=:]\s*\([^()]+$`)
 )
 
-// fault says at which byte of a filter something else was expected. It never quotes a value, which may be personal
-// data.
-type fault struct {
+// filterError says at which byte of a filter something else was expected. It never quotes a value, which may be
+// personal data.
+type filterError struct {
 	offset   int
 	expected string
 }
 
-// syntaxFault explains an error of filterParser.
-func syntaxFault(text string, err error) *fault {
-	f := &fault{expected: "AND, OR or another condition"}
+func (e filterError) Error() string { return "expected " + e.expected }
+
+func expectedAt(offset int, expected string) error { return filterError{offset, expected} }
+
+// rejectFilter sets the position of an error in a query's filter, and returns the entry for it.
+func rejectFilter(q *ListQuery, text string, err error) FieldError {
+	cause, _ := errors.AsType[filterError](err) // compiling a filter has no other errors
+	q.Position = utf8.RuneCountInString(text[:cause.offset]) + 1
+
+	return FieldError{"filter", fmt.Sprintf("at character %d: %v", q.Position, err)}
+}
+
+// explainSyntax turns an error of filterParser into a filterError.
+func explainSyntax(text string, err error) error {
+	offset := 0
 	if positioned, ok := errors.AsType[participle.Error](err); ok {
-		f.offset = positioned.Position().Offset
+		offset = positioned.Position().Offset
 	}
+	before := strings.TrimSpace(text[:offset])
+	rest := text[offset:]
+	followsSign := strings.TrimRight(before, "<>=:") != before
 
-	switch before, rest := strings.TrimSpace(text[:f.offset]), text[f.offset:]; {
+	switch {
 	case strings.HasPrefix(rest, `"`) && strings.Count(rest, `"`)-strings.Count(rest, `\"`) == 1:
-		f.expected = "a closing quote for this one"
-	case strings.TrimRight(before, "<>=:") != before && strings.IndexAny(rest, "<>=") == 0:
-		f.expected = "a value; write = for equal, != for not equal, and <= or >= for a bound"
-	case strings.TrimRight(before, "<>=:") != before:
-		f.expected = "a value"
+		return expectedAt(offset, "a closing quote for this one")
+	case followsSign && strings.IndexAny(rest, "<>=") == 0:
+		return expectedAt(offset, "a value; write = for equal, != for not equal, and <= or >= for a bound")
+	case followsSign:
+		return expectedAt(offset, "a value")
 	case strings.HasPrefix(rest, ":") && strings.ContainsAny(before, "<>=:"):
-		f.expected = "double quotes around a value with a colon"
+		return expectedAt(offset, "double quotes around a value with a colon")
 	case endsInCall.MatchString(before):
-		f.expected = expectedFunction
+		return expectedAt(offset, expectedFunction)
 	case endsInConnective.MatchString(before):
-		f.expected = "a condition or a value"
+		return expectedAt(offset, "a condition or a value")
 	case endsInList.MatchString(before) && rest != "":
-		f.expected = expectedList
+		return expectedAt(offset, expectedList)
 	case strings.Count(before, "(") > strings.Count(before, ")"):
-		f.expected = "a closing parenthesis"
+		return expectedAt(offset, "a closing parenthesis")
 	}
 
-	return f
+	return expectedAt(offset, "AND, OR or another condition")
 }

@@ -37,7 +37,8 @@ func parseField(text string) (name string, keys []string, ok bool) {
 	}
 
 	for key := nextKey.FindString(rest); key != ""; key = nextKey.FindString(rest) {
-		rest, key = rest[len(key):], key[1:]
+		rest = rest[len(key):]
+		key = strings.TrimPrefix(key, ".")
 		if unquoted, err := jsontext.AppendUnquote(nil, key); err == nil {
 			key = string(unquoted)
 		} else if key[0] == '"' {
@@ -50,33 +51,39 @@ func parseField(text string) (name string, keys []string, ok bool) {
 }
 
 // unknownField explains a word that parseField rejects.
-func unknownField(w *word) *fault {
+func unknownField(w *word) error {
 	lower := strings.ToLower(w.Text)
 	if identifier.MatchString(w.Text) && !slices.Contains(search.Fields, lower) && !strings.HasPrefix(lower, "attr") {
-		return &fault{w.Pos.Offset, expectedField + "; for an attribute, write " + AttributePrefix + w.Text}
+		return expectedAt(w.Pos.Offset, expectedField+"; for an attribute, write "+AttributePrefix+w.Text)
 	}
 
-	return &fault{w.Pos.Offset, expectedField}
+	return expectedAt(w.Pos.Offset, expectedField)
 }
 
-// unquote sets what a word stands for.
-func unquote(w *word) *fault {
-	w.literal = w.Text
-	if text, err := jsontext.AppendUnquote(nil, w.Text); err == nil {
-		w.literal = string(text)
-	} else if n := len(w.Text); n > 1 && w.Text[0] == '\'' && w.Text[n-1] == '\'' && !strings.Contains(w.Text, `\`) {
-		w.literal = w.Text[1 : n-1]
-	} else if strings.Contains(w.Text, `",`) {
-		return &fault{w.Pos.Offset, "one text, or " + expectedList}
-	} else if strings.ContainsAny(w.Text, `"“”\`) {
-		return &fault{w.Pos.Offset, "a whole text in straight double quotes, with the escapes of JSON"}
+// unquote sets the literal of a word.
+func unquote(w *word) error {
+	unquoted, err := jsontext.AppendUnquote(nil, w.Text)
+	last := len(w.Text) - 1
+	isInApostrophes := last > 0 && w.Text[0] == '\'' && w.Text[last] == '\''
+
+	switch {
+	case err == nil:
+		w.literal = string(unquoted)
+	case isInApostrophes && !strings.Contains(w.Text, `\`):
+		w.literal = w.Text[1:last]
+	case strings.Contains(w.Text, `",`):
+		return expectedAt(w.Pos.Offset, "one text, or "+expectedList)
+	case strings.ContainsAny(w.Text, `"“”\`):
+		return expectedAt(w.Pos.Offset, "a whole text in straight double quotes, with the escapes of JSON")
+	default:
+		w.literal = w.Text
 	}
 
 	return nil
 }
 
 // parseBareWord returns the text that a word of a filter searches for.
-func parseBareWord(w *word, filter string) (string, *fault) {
+func parseBareWord(w *word, filter string) (string, error) {
 	end := w.Pos.Offset + len(w.Text)
 	isField := slices.Contains(search.Fields, w.Text) && strings.TrimSpace(filter) != w.Text
 	isField = isField || strings.HasPrefix(w.Text, AttributePrefix)
@@ -85,78 +92,106 @@ func parseBareWord(w *word, filter string) (string, *fault) {
 	case w.literal != w.Text:
 		return w.literal, nil
 	case isField && startsWithIn.MatchString(filter[end:]):
-		return "", &fault{end, expectedList}
+		return "", expectedAt(end, expectedList)
 	case isField:
-		return "", &fault{end, "one of " + signList + " after a field, or quotes to search for this word"}
+		return "", expectedAt(end, "one of "+signList+" after a field, or quotes to search for this word")
 	case slices.Contains(foreignConnectives, strings.ToLower(w.Text)) && strings.ContainsAny(filter, "<>=:"):
-		return "", &fault{w.Pos.Offset, "AND, OR or NOT in capitals, or quotes to search for this word"}
+		return "", expectedAt(w.Pos.Offset, "AND, OR or NOT in capitals, or quotes to search for this word")
 	case strings.HasPrefix(filter[end:], "("):
-		return "", &fault{w.Pos.Offset, expectedFunction}
+		return "", expectedAt(w.Pos.Offset, expectedFunction)
 	case strings.Contains(w.Text, "*"):
-		return "", &fault{w.Pos.Offset, "a plain word; " + noWildcards}
+		return "", expectedAt(w.Pos.Offset, "a plain word; "+noWildcards)
 	}
 
 	return strings.Trim(w.Text, ","), nil
 }
 
-// parseComparison returns the term that compares a field with one of an operand's values.
-func parseComparison(field string, o *operand, w *word, filter string) (search.Term, *fault) {
-	quoted, _ := jsontext.AppendQuote(nil, w.literal) // the filter is valid UTF-8
-	t := search.Term{Field: field, Op: operators[o.Op], Value: string(quoted)}
-	isBare, isAttribute := w.literal == w.Text, field[0] == '"'
-	isBoolean := w.Text == "true" || w.Text == "false"
-	isText := field != "group" && field != "created" && field != "updated"
+// checkComparison rejects a value that does not suit its operator, or that is written in the syntax of another
+// language. Reading that as a text would select the wrong users.
+func checkComparison(field string, o *operand, w *word, filter string) error {
+	op := operators[o.Op]
+	at := w.Pos.Offset
+	isCall := strings.HasPrefix(filter[at+len(w.Text):], "(") && identifier.MatchString(w.Text) && !isBoolean(w)
+	isQuoted := w.literal != w.Text
 
-	var expected string
 	switch {
-	case strings.HasPrefix(filter[w.Pos.Offset+len(w.Text):], "(") && identifier.MatchString(w.Text) && !isBoolean:
-		expected = "a value, not a function; write a time as 2026-01-31T09:30:00Z"
-	case len(o.Values) > 1 && t.Op != search.Equal && t.Op != search.Has:
-		expected = "one value; only = and : take several"
-	case t.Op == search.Has && w.Text == "*":
-		t.Op, t.Value = search.Present, ""
-	case t.Op == search.Has && !isAttribute:
-		expected = "* after the colon of this field; write FIELD=\"text\" to compare it, or only a word to search for it"
+	case isCall:
+		return expectedAt(at, "a value, not a function; write a time as 2026-01-31T09:30:00Z")
+	case len(o.Values) > 1 && op != search.Equal && op != search.Has:
+		return expectedAt(at, "one value; only = and : take several")
+	case testsPresence(op, w):
+		return nil
+	case op == search.Has && !isAttributePath(field):
+		return expectedAt(at,
+			`* after the colon of this field; write FIELD="text" to compare it, or only a word to search for it`)
+	case isQuoted:
+		return nil
 	case w.Text == "null":
-		expected = "a value; NOT FIELD:* finds the users without one"
-	case isBare && strings.Contains(w.Text, "*"):
-		expected = "a value without *; " + noWildcards
-	case isBare && strings.ContainsAny(w.Text, ",|["):
-		expected = "double quotes around this value, or " + expectedList
-	case isBare && (strings.ContainsAny(w.Text, "?;&]{}") || strings.IndexAny(w.Text, "'‘`~") == 0):
-		expected = "double quotes around this value"
+		return expectedAt(at, "a value; NOT FIELD:* finds the users without one")
+	case strings.Contains(w.Text, "*"):
+		return expectedAt(at, "a value without *; "+noWildcards)
+	case strings.ContainsAny(w.Text, ",|["):
+		return expectedAt(at, "double quotes around this value, or "+expectedList)
+	case strings.ContainsAny(w.Text, "?;&]{}") || strings.IndexAny(w.Text, "'‘`~") == 0:
+		return expectedAt(at, "double quotes around this value")
+	}
 
-	case o.Call != "" && !isText:
-		expected = "a comparison such as >= for this field, which is no text"
-	case o.Call != "":
-		if w.literal == "" {
-			expected = "a text that is not empty" // an unset variable would select everybody
-		}
+	return nil
+}
+
+// parseComparison returns the term that compares a field with one of an operand's values. The field decides the value's
+// type. For an attribute, its spelling does.
+func parseComparison(field string, o *operand, w *word) (search.Term, error) {
+	t := search.Term{Field: field, Op: operators[o.Op]}
+	at := w.Pos.Offset
+	isFunction := o.Call != ""
+	isTime := field == "created" || field == "updated"
+	isNumberOrBoolean := isAttributePath(field) && (isBoolean(w) || numeral.MatchString(w.Text))
+
+	switch {
+	case testsPresence(t.Op, w):
+		t.Op = search.Present
+
+	case isFunction && (field == "group" || isTime):
+		return t, expectedAt(at, "a comparison such as >= for this field, which is no text")
+	case isFunction && w.literal == "": // an unset variable would select everybody
+		return t, expectedAt(at, "a text that is not empty")
 
 	case field == "group":
 		n, err := strconv.ParseInt(w.literal, 10, 64)
+		if err != nil {
+			return t, expectedAt(at, "a decimal integer from -2^63 to 2^63-1")
+		}
 		t.Value = strconv.FormatInt(n, 10)
+
+	case isTime:
+		instant, err := time.Parse(layoutOf(w.literal), strings.ToUpper(w.literal))
 		if err != nil {
-			expected = "a decimal integer from -2^63 to 2^63-1"
+			return t, expectedAt(at, expectedTime)
 		}
-	case field == "created" || field == "updated":
-		at, err := time.Parse(layoutOf(w.literal), strings.ToUpper(w.literal))
-		t.Value = fmt.Sprintf("%d.%06d", max(at.UnixMilli(), 0), at.Nanosecond()%1e6)
-		if err != nil {
-			expected = expectedTime
-		}
-	case isAttribute && (isBoolean || numeral.MatchString(w.Text)):
-		t.Value = w.Text
+		t.Value = fmt.Sprintf("%d.%06d", max(instant.UnixMilli(), 0), instant.Nanosecond()%int(time.Millisecond))
+
+	case isNumberOrBoolean && !isFunction:
 		if !jsontext.Value(w.Text).IsValid() {
-			expected = "a number as in JSON, or a text in double quotes"
+			return t, expectedAt(at, "a number as in JSON, or a text in double quotes")
 		}
-	}
-	if expected != "" {
-		return t, &fault{w.Pos.Offset, expected}
+		t.Value = w.Text
+
+	default:
+		quoted, _ := jsontext.AppendQuote(nil, w.literal) // the filter is valid UTF-8
+		t.Value = string(quoted)
 	}
 
 	return t, nil
 }
+
+// testsPresence reports whether a comparison is FIELD:*.
+func testsPresence(op search.Op, w *word) bool { return op == search.Has && w.Text == "*" }
+
+func isBoolean(w *word) bool { return w.Text == "true" || w.Text == "false" }
+
+// isAttributePath reports whether a field, as in a term, is an attribute.
+func isAttributePath(field string) bool { return field[0] == '"' }
 
 // layoutOf returns the layout for a time in a query. A date stands for its start in UTC.
 func layoutOf(text string) string {

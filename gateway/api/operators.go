@@ -23,10 +23,15 @@ const arguments = `(FIELD, "text")`
 func spellOperators() (byName map[string]search.Op, signs, functions []string) {
 	byName = map[string]search.Op{}
 	for _, o := range search.Operators {
+		if o.Name == "" {
+			continue
+		}
+
+		byName[o.Name] = o.Op
 		if o.Family == search.Function {
-			byName[o.Name], functions = o.Op, append(functions, o.Name)
-		} else if o.Name != "" {
-			byName[o.Name], signs = o.Op, append(signs, o.Name)
+			functions = append(functions, o.Name)
+		} else {
+			signs = append(signs, o.Name)
 		}
 	}
 

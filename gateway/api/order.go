@@ -1,10 +1,7 @@
 package api
 
 import (
-	"encoding/base64"
-	"encoding/binary"
-	"fmt"
-	"hash/crc32"
+	"slices"
 	"strings"
 
 	"tandem/shard/search"
@@ -13,28 +10,60 @@ import (
 // maxOrderBytes limits the parameter order_by.
 const maxOrderBytes = 512
 
-// parseOrder parses the parameter order_by, and reports whether it is valid.
-func parseOrder(q *search.Query, text string) bool {
-	if i := strings.LastIndexByte(text, ' '); i > 0 {
-		q.Descending = strings.EqualFold(text[i:], " desc")
-		if q.Descending || strings.EqualFold(text[i:], " asc") {
-			text = strings.TrimSpace(text[:i])
+// parseOrder parses the parameter order_by. It may warn of it, unless the filter has a warning.
+func parseOrder(q *ListQuery) []FieldError {
+	text := strings.TrimSpace(q.parameters.Get("order_by"))
+	if text == "" {
+		return nil
+	}
+
+	field, descending := cutDirection(text)
+	name, keys, ok := parseField(field)
+	q.Search.Order = search.Path(name, keys...)
+	q.Search.Descending = descending
+	if !ok || len(field) > maxOrderBytes {
+		return []FieldError{{"order_by", "expected one field, and then asc, desc or nothing: " + expectedField}}
+	}
+
+	if q.Warning.Detail == "" {
+		q.Warning = FieldError{"order_by", doubtOrder(text)}
+	}
+
+	return nil
+}
+
+// cutDirection takes a final asc or desc off an order.
+func cutDirection(text string) (field string, descending bool) {
+	space := strings.LastIndexByte(text, ' ')
+	direction := text[space+1:]
+	descending = strings.EqualFold(direction, "desc")
+	if space > 0 && (descending || strings.EqualFold(direction, "asc")) {
+		return strings.TrimSpace(text[:space]), descending
+	}
+
+	return text, false
+}
+
+// CheckOrder rejects an order by one of the hidden attributes. advice says how to ask for them.
+func CheckOrder(q *ListQuery, hidden []string, advice string) []FieldError {
+	if key, _ := search.TopKey(q.Search.Order); slices.Contains(hidden, key) {
+		return []FieldError{{Field: "order_by",
+			Detail: "the cursors would contain values of the private attribute " + key + "; " + advice}}
+	}
+
+	return nil
+}
+
+// AttributeKeys returns the top-level attributes on which the result of a query depends.
+func AttributeKeys(q *ListQuery) (keys []string) {
+	if key, isAttribute := search.TopKey(q.Search.Order); isAttribute {
+		keys = append(keys, key)
+	}
+	for _, t := range q.Search.Terms {
+		if key, isAttribute := search.TopKey(t.Field); isAttribute {
+			keys = append(keys, key, strings.ReplaceAll(key, "+", " "))
 		}
 	}
 
-	name, keys, ok := parseField(text)
-	q.Order = search.Path(name, keys...)
-
-	return ok && len(text) <= maxOrderBytes
+	return keys
 }
-
-// EncodeRank returns the cursor for the page of an ordered query that follows a rank. Its checksum covers the order, in
-// which alone the rank has a meaning.
-func EncodeRank(q *search.Query, rank []byte) string {
-	sum := crc32.ChecksumIEEE(fmt.Appendf(nil, "%s %t %s", q.Order, q.Descending, rank))
-
-	return base64.RawURLEncoding.EncodeToString(append(binary.BigEndian.AppendUint32([]byte{'o'}, sum), rank...))
-}
-
-// rankOffset is the number of bytes that EncodeRank puts before a rank.
-const rankOffset = 1 + crc32.Size

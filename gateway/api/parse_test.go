@@ -14,9 +14,11 @@ import (
 func TestPrevPastTheEnd(t *testing.T) {
 	for offset, want := range map[uint64]string{0: "", 30: "0", 100: "0", 130: "30", 250: "150", 300: "200", 900: "200"} {
 		text := LinkHeader(&ListQuery{Offset: offset, Limit: 100}, 250, 0, "")
-		if got := strings.Contains(text, `<?offset=`+want+`&limit=100>; rel="prev"`); got != (want != "") ||
-			strings.Contains(text, `"prev"`) != got {
-			t.Errorf("offset %d: %s, expected prev at %q", offset, text, want)
+		if got := strings.Contains(text, `"prev"`); got != (want != "") {
+			t.Errorf("offset %d: got %s, want a link to a previous page: %t", offset, text, want != "")
+		}
+		if want != "" && !strings.Contains(text, `<?offset=`+want+`&limit=100>; rel="prev"`) {
+			t.Errorf("offset %d: got %s, want the previous page at %s", offset, text, want)
 		}
 	}
 	text := LinkHeader(&ListQuery{Offset: 7, Limit: 100}, 0, 0, "")
@@ -152,8 +154,12 @@ func TestTags(t *testing.T) {
 func TestALongQueryHasOneLink(t *testing.T) {
 	q, _ := ParseListQuery(url.Values{"email": {strings.Repeat("é", 400)}})
 	for total, want := range map[uint64]string{100: `rel="self"`, 101: `offset=100&limit=100>; rel="next"`} {
-		if got := LinkHeader(&q, total, 100, ""); strings.Count(got, "rel=") != 1 || !strings.HasSuffix(got, want) {
-			t.Errorf("with %d users: got %s", total, got)
+		got := LinkHeader(&q, total, 100, "")
+		if links := strings.Count(got, "rel="); links != 1 {
+			t.Errorf("with %d users: got %d links, want 1", total, links)
+		}
+		if !strings.HasSuffix(got, want) {
+			t.Errorf("with %d users: got %s, want it to end in %s", total, got, want)
 		}
 	}
 }

@@ -3,74 +3,102 @@ package api
 import (
 	"fmt"
 	"net/url"
-	"slices"
+	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"tandem/shard"
 	"tandem/shard/search"
 )
 
-// AttributePrefix begins the name of each parameter that filters by an attribute. The attribute's key follows.
-const AttributePrefix = "attributes."
+// MaxFilterEmailBytes limits the email that a query may search for, because the Link header repeats it. A deliverable
+// address has at most 254 bytes (RFC 5321).
+const MaxFilterEmailBytes = 1024
 
-// SearchParameters are the parameters that make a list a search. A name that ends in * stands for all with that prefix.
-var SearchParameters = []string{"q", AttributePrefix + "*", "created_after", "created_before", "updated_after",
-	"filter", "order_by"}
+// ParseFilter parses the parameters email and group, and returns an entry for each invalid one. No entry quotes the
+// email, which is personal data.
+func ParseFilter(values url.Values) (f shard.Filter, bad []FieldError) {
+	if values.Has("email") {
+		f.Fields |= shard.HasEmail
+		f.Email = values.Get("email")
 
-// SearchParametersIn returns the names of the search parameters in a query, sorted.
-func SearchParametersIn(values url.Values) (names []string) {
-	for name := range values {
-		if strings.HasPrefix(name, AttributePrefix) || slices.Contains(SearchParameters, name) {
-			names = append(names, name)
+		switch {
+		case f.Email == "":
+			bad = append(bad, FieldError{"email", "expected an address; users with an empty email cannot be searched for"})
+		case len(f.Email) > MaxFilterEmailBytes:
+			detail := fmt.Sprintf("expected at most %d bytes, found %d", MaxFilterEmailBytes, len(f.Email))
+			bad = append(bad, FieldError{"email", detail})
+		case !utf8.ValidString(f.Email):
+			bad = append(bad, FieldError{"email", "expected UTF-8"})
 		}
 	}
-	slices.Sort(names)
 
-	return names
+	if values.Has("group") {
+		group, err := strconv.ParseInt(values.Get("group"), 10, 64)
+		if err != nil {
+			bad = append(bad, FieldError{"group", "expected a decimal integer from -2^63 to 2^63-1"})
+		}
+		f.Fields |= shard.HasGroup
+		f.Group = group
+	}
+
+	return f, bad
 }
 
-// parseSimple parses the search parameters with the given names, other than filter and order_by. It returns an entry
-// for each invalid one. No entry quotes a value, which may be personal data.
-func parseSimple(q *search.Parameters, values url.Values, names []string) (bad []FieldError) {
+// parseSearch parses the named search parameters, other than an Expression, into q.Simple. It returns terms for the
+// conditions that have no place there, and an entry for each invalid parameter. No entry quotes a value, which may be
+// personal data.
+func parseSearch(q *ListQuery, names []string) (laterTerms []search.Term, bad []FieldError) {
 	for _, name := range names {
-		text := values.Get(name)
-		detail := search.CheckText(text)
+		text := q.parameters.Get(name)
+		invalid := FieldError{Field: name}
 
-		switch name {
-		case "filter", "order_by":
-			continue
-		case "q":
-			q.Text = text
+		switch p := ParameterOf(name); p.Kind {
+		case Words:
+			q.Simple.Text = text
+			invalid.Detail = search.CheckText(text)
 			if len(search.AppendFolded(nil, text)) == 0 {
-				detail = "expected a text to search for"
+				invalid.Detail = "expected a text to search for"
 			}
-		case "created_after":
-			q.CreatedAfter, detail = parseBound(text, 0)
-		case "created_before":
-			q.CreatedBefore, detail = parseBound(text, time.Millisecond-1)
-		case "updated_after":
-			q.UpdatedAfter, detail = parseBound(text, 0)
-		default:
-			key := name[len(AttributePrefix):]
-			q.Attributes = append(q.Attributes, search.Attribute{Key: key, Text: text})
-			if why := search.CheckText(key); why != "" {
-				name, detail = "attributes", "invalid key: "+why
-			} else if isComparison(key, text) {
-				name, detail = "attributes", "this parameter tests only equality; write other conditions, and keys "+
-					`that look like one, in the parameter filter: attributes.plan!="free"`
-			} else if len(q.Attributes) == search.MaxAttributes+1 {
-				detail = fmt.Sprintf("expected at most %d filters on attributes", search.MaxAttributes)
+
+		case TimeBound:
+			ms, ok := parseBound(text, p.Op)
+			if !ok {
+				invalid.Detail = "expected " + expectedTime
+			} else if !search.SetBound(&q.Simple, p.Field, p.Op, ms) {
+				laterTerms = append(laterTerms, search.Bound(p.Field, p.Op, ms))
+			}
+
+		case AttributeValue:
+			key := strings.TrimPrefix(name, AttributePrefix)
+			q.Simple.Attributes = append(q.Simple.Attributes, search.Attribute{Key: key, Text: text})
+			if text == "" {
+				q.Empty = append(q.Empty, search.Path("", key))
+			}
+
+			switch badKey := search.CheckText(key); {
+			case badKey != "":
+				invalid = FieldError{"attributes", "invalid key: " + badKey}
+			case isComparison(key, text):
+				invalid = FieldError{"attributes", onlyEquality}
+			case len(q.Simple.Attributes) == search.MaxAttributes+1: // the first that is too many
+				invalid.Detail = fmt.Sprintf("expected at most %d filters on attributes", search.MaxAttributes)
+			default:
+				invalid.Detail = search.CheckText(text)
 			}
 		}
 
-		if detail != "" {
-			bad = append(bad, FieldError{name, detail})
+		if invalid.Detail != "" {
+			bad = append(bad, invalid)
 		}
 	}
 
-	return bad
+	return laterTerms, bad
 }
+
+const onlyEquality = "this parameter tests only equality; write other conditions, and keys that look like one, in " +
+	`the parameter filter: attributes.plan!="free"`
 
 // isComparison reports whether the key and the text of an attribute are what a query string makes of plan!=free,
 // logins>100 or phone:*.
@@ -80,42 +108,22 @@ func isComparison(key, text string) bool {
 	return lacksEquals || strings.TrimRight(key, "!<>") != key
 }
 
-// parseBound parses a time filter, and returns it in ms since 1970, or why it is invalid.
-// rounding is added before further digits are dropped.
-func parseBound(text string, rounding time.Duration) (ms int64, detail string) {
+// beforeAllTimes is a bound that precedes every user's time. It is not 0, which in a search.SimpleQuery is no bound.
+const beforeAllTimes = -1
+
+// parseBound returns the time of a TimeBound in ms since 1970, rounded so that it selects the same users.
+func parseBound(text string, op search.Op) (ms int64, ok bool) {
 	t, err := time.Parse(layoutOf(text), strings.ToUpper(text))
 	if err != nil {
-		return 0, "expected " + expectedTime
+		return 0, false
 	}
 
-	ms = min(t.Add(rounding).UnixMilli(), shard.MaxTime)
-	if ms <= 0 {
-		return -1, "" // before every user's time; 0 would be no filter
+	if op == search.Less {
+		t = t.Add(time.Millisecond - time.Nanosecond) // UnixMilli rounds down
+	}
+	if t.UnixMilli() <= 0 {
+		return beforeAllTimes, true
 	}
 
-	return ms, ""
-}
-
-// CheckOrder rejects an order by one of the hidden attributes. advice says how to ask for them.
-func CheckOrder(q *ListQuery, hidden []string, advice string) []FieldError {
-	if key, _ := search.TopKey(q.Search.Order); slices.Contains(hidden, key) {
-		return []FieldError{{Field: "order_by",
-			Detail: "the cursors would contain values of the private attribute " + key + "; " + advice}}
-	}
-
-	return nil
-}
-
-// AttributeKeys returns the top-level attributes on which the result of a query depends.
-func AttributeKeys(q *ListQuery) (keys []string) {
-	if key, isAttribute := search.TopKey(q.Search.Order); isAttribute {
-		keys = append(keys, key)
-	}
-	for _, t := range q.Search.Terms {
-		if key, isAttribute := search.TopKey(t.Field); isAttribute {
-			keys = append(keys, key, strings.ReplaceAll(key, "+", " "))
-		}
-	}
-
-	return keys
+	return min(t.UnixMilli(), shard.MaxTime), true
 }

@@ -98,7 +98,7 @@ func doubtValue(b branch, w *word) string {
 // excludesEither reports whether two branches are like a!=1 OR a!=2.
 func excludesEither(a, b branch) bool {
 	return a.clause == b.clause && excludes(a) && excludes(b) && a.Subject.Text == b.Subject.Text &&
-		a.negated == (a.Not != a.Minus) // a NOT around both makes the OR an AND
+		a.negated == isNegated(a.operand) // a NOT around both makes the OR an AND
 }
 
 // excludes reports whether a branch selects the users who differ from its values.

@@ -80,10 +80,13 @@ func getUsers(service *Service, c *call) response {
 		nodesTouched: countNodesTouched(service, lines), timing: slowestTiming(lines)}
 }
 
+// plainListParameters select the users of a list that is no search.
+var plainListParameters = api.ParameterNames(api.Paging, api.IndexedValue)
+
 // checkIDQuery returns all invalid parameters of a query that selects users by id.
 func checkIDQuery(c *call, ids []string) []api.FieldError {
 	bad := c.badParams
-	for _, name := range append(api.SearchParametersIn(c.query), "offset", "limit", "after", "email", "group") {
+	for _, name := range append(api.SearchParametersIn(c.query), plainListParameters...) {
 		if c.query.Has(name) {
 			bad = append(bad, api.FieldError{Field: name, Detail: "id and " + name + " are mutually exclusive"})
 		}

@@ -19,8 +19,7 @@ import (
 
 // countParameters are the query parameters of GET /api/user/count. It ignores those that only shape a page, so that a
 // page's parameters can be reused for its total.
-var countParameters = append([]string{"offset", "limit", "after", "email", "group", "include", "fields", "strict"},
-	api.SearchParameters...)
+var countParameters = api.ParameterNames()
 
 // listParameters are the query parameters of GET /api/user.
 var listParameters = append([]string{"id"}, countParameters...)

@@ -1,8 +1,13 @@
 package rest
 
 import (
+	"errors"
+	"os"
+	"slices"
 	"strings"
 	"testing"
+
+	"sigs.k8s.io/yaml"
 
 	"tandem/gateway/api"
 )
@@ -28,8 +33,51 @@ func TestParameters(t *testing.T) {
 		for _, f := range append(odd, bad...) {
 			got = append(got, f.Field)
 		}
-		if strings.Join(got, " ") != want || want == "" && (q.Limit < 1 || q.Limit > 1000) {
-			t.Errorf("%q: %+v names %q, expected %q", text, q, got, want)
+		if strings.Join(got, " ") != want {
+			t.Errorf("%q: got errors for %q, want %q", text, got, want)
+		}
+		if want == "" && (q.Limit < 1 || q.Limit > 1000) {
+			t.Errorf("%q: got the limit %d, want 1 to 1000", text, q.Limit)
+		}
+	}
+}
+
+func TestOpenAPIHasTheParametersOfListsAndCounts(t *testing.T) {
+	type parameter struct {
+		Ref      string `json:"$ref"`
+		Name, In string
+	}
+	var document struct {
+		Paths map[string]struct {
+			Get struct{ Parameters []parameter }
+		}
+		Components struct{ Parameters map[string]parameter }
+	}
+	text, err := os.ReadFile("page/openapi.yaml")
+	if err := errors.Join(err, yaml.Unmarshal(text, &document)); err != nil {
+		t.Fatal(err)
+	}
+
+	for route, accepted := range map[string][]string{"/api/user": listParameters, "/api/user/count": countParameters} {
+		described := []string{api.AttributePrefix + "*"} // OpenAPI has no such names, so the route's text describes it
+		for _, p := range document.Paths[route].Get.Parameters {
+			if p.Ref != "" {
+				p = document.Components.Parameters[strings.TrimPrefix(p.Ref, "#/components/parameters/")]
+			}
+			if p.In == "query" {
+				described = append(described, p.Name)
+			}
+		}
+
+		for _, name := range accepted {
+			if !slices.Contains(described, name) {
+				t.Errorf("add the parameter %s to GET %s in gateway/rest/page/openapi.yaml", name, route)
+			}
+		}
+		for _, name := range described {
+			if !slices.Contains(accepted, name) {
+				t.Errorf("GET %s refuses %s; add it to Parameters in gateway/api/parameters.go", route, name)
+			}
 		}
 	}
 }

@@ -64,7 +64,7 @@ type plan struct {
 	fullPages    bool // a scan fills its page, however long that takes
 	mayFallBack  bool // a scan replaces an index that is missing or not ready
 	cursorIfFull bool // a lookup that fills its page returns a cursor, like any list
-	literalPlus  bool // see Result
+	literalPlus  bool // a + in a unique value is read as a plus, although it may stand for a space
 
 	field string // the constraint under which the query requires a value, if it is not verified
 }
@@ -87,115 +87,170 @@ func appendUniqueFields(fields []uniqueField, constraints []shard.Constraint) []
 		if key, isAttribute := strings.CutPrefix(field, shard.AttributePrefix); isAttribute {
 			field = search.Path("", key)
 		}
-		fields = append(fields, uniqueField{field, c})
+		fields = append(fields, uniqueField{path: field, Constraint: c})
 	}
 
 	return fields
 }
 
-// planQuery chooses the cheapest source for a query, other than those that have failed. planLookups may improve on it.
-func planQuery(j *Job, uniques []uniqueField) plan {
-	q, mayScanAll := j.query, j.MayScanAll
+// requirements are the values that all users of a query have, and by which a source other than a scan can find them.
+type requirements struct {
+	terms []search.Term // those of the query; they ignore case where a field's constraint does
 
-	// Any number of users may have an empty value, and an empty token must not open their accounts.
-	isEmpty := slices.ContainsFunc(uniques, func(u uniqueField) bool { return slices.Contains(q.Empty, u.path) })
-	switch {
-	case isEmpty && q.IsGeneral:
-		return plan{source: FromUnique, refusal: ErrEmptyValue} // a filter's result would be wrong
-	case isEmpty:
-		return plan{source: FromUnique}
-	}
+	hasEmptyValue bool        // the query selects users by the empty value of a unique field; nothing else is set
+	unique        uniqueValue // its field is "" if there is none
 
-	p := plan{source: FromScan, step: stepScan, costs: CostList | CostPage, start: q.After, rest: q.Search,
-		fullPages: mayScanAll, mayFallBack: q.IsSearch, cursorIfFull: !q.IsSearch}
-	if mayScanAll {
-		p.costs = CostScan
-	}
+	indexed       shard.Filter // what the email or group index can find
+	indexedTerms  int          // how many of the terms that covers
+	caselessEmail bool         // the email is compared without the case of any letter, not only of A to Z
+}
 
-	// What an index can find, and how many of the terms that covers.
-	indexed, covered := shard.Filter{}, 0
-	byEmail, email := search.Required(p.rest.Terms, "email")
-	if email != "" {
-		indexed.Fields, indexed.Email = shard.HasEmail, email
-		covered++
-	}
-	if i, group := search.Required(p.rest.Terms, "group"); i >= 0 {
-		indexed.Fields |= shard.HasGroup
-		indexed.Group, _ = strconv.ParseInt(group, 10, 64) // the parser has checked it
-		covered++
-	}
+// uniqueValue is a value that a query requires of a unique field.
+type uniqueValue struct {
+	field       string // the constraint, with its options
+	canonical   string
+	term        int  // the index of the term that requires it
+	isVerified  bool // the constraint can serve a lookup
+	hasElements bool // the constraint applies to each element of an array
+}
 
-	at, verified := -1, false
-	var canonical string
+// findRequirements returns the requirements of a job's query. Of several unique values, it prefers a verified one.
+func findRequirements(j *Job, uniques []uniqueField) requirements {
+	need := requirements{terms: j.query.Search.Terms}
 	for _, u := range uniques {
-		if shard.HasOption(u.Field, shard.IgnoreCase) {
-			p.rest.Terms = search.IgnoreCase(p.rest.Terms, u.path)
+		if slices.Contains(j.query.Empty, u.path) {
+			return requirements{hasEmptyValue: true}
 		}
-		if j.caller.NoLookup {
+		if shard.HasOption(u.Field, shard.IgnoreCase) {
+			need.terms = search.IgnoreCase(need.terms, u.path)
+		}
+	}
+
+	if i, email, _ := search.Required(need.terms, "email"); email != "" {
+		need.indexed.Fields |= shard.HasEmail
+		need.indexed.Email = email
+		need.indexedTerms++
+		need.caselessEmail = need.terms[i].Op&search.Caseless != 0
+	}
+	_, group, hasGroup := search.Required(need.terms, "group")
+	if hasGroup {
+		need.indexed.Fields |= shard.HasGroup
+		need.indexed.Group, _ = strconv.ParseInt(group, 10, 64) // the parser has checked it
+		need.indexedTerms++
+	}
+
+	if j.caller.NoLookup {
+		return need
+	}
+	for _, u := range uniques {
+		i, value, _ := search.Required(need.terms, u.path)
+		lacksGroup := shard.HasOption(u.Field, shard.PerGroup) && !hasGroup
+		if value == "" || lacksGroup {
 			continue
 		}
 
-		lacksGroup := shard.HasOption(u.Field, shard.PerGroup) && indexed.Fields&shard.HasGroup == 0
-		if i, value := search.Required(p.rest.Terms, u.path); value != "" && !verified && !lacksGroup {
-			p.field, canonical = u.Field, unique.Canonical(u.Field, value, indexed.Group)
-			at, verified = i, u.State == shard.Verified
+		need.unique = uniqueValue{field: u.Field, canonical: unique.Canonical(u.Field, value, need.indexed.Group),
+			term: i, isVerified: u.State == shard.Verified, hasElements: shard.HasOption(u.Field, shard.Each)}
+		if need.unique.isVerified {
+			break
 		}
 	}
 
-	p.literalPlus = at >= 0 && p.rest.Terms[at].Op&^search.Caseless == search.HasLooseText
-	if at >= 0 { // a lookup, and what stands in for one, finds only the exact value
-		exact := p.rest.Terms[at]
-		hasElements := shard.HasOption(p.field, shard.Each)
-		excludesArrays := hasElements && exact.Op&^search.Caseless == search.Equal
+	return need
+}
 
-		if verified && !slices.Contains(j.unsuitable, FromUnique) {
-			if !excludesArrays {
-				p.rest.Terms = slices.Concat(p.rest.Terms[:at], p.rest.Terms[at+1:]) // no jump passes a required term
+// planQuery chooses the cheapest source for a query, other than those that have failed. planLookups may improve on it.
+func planQuery(j *Job, need *requirements) plan {
+	q := j.query
+
+	// Any number of users may have an empty value, and an empty token must not open their accounts.
+	switch {
+	case need.hasEmptyValue && q.IsGeneral:
+		return plan{source: FromUnique, refusal: ErrEmptyValue} // a filter's result would be wrong
+	case need.hasEmptyValue:
+		return plan{source: FromUnique}
+	}
+
+	// A scan can serve any query.
+	p := plan{source: FromScan, step: stepScan, costs: CostList | CostPage, start: q.After, rest: q.Search,
+		fullPages: j.MayScanAll, mayFallBack: q.IsSearch, cursorIfFull: !q.IsSearch, field: need.unique.field}
+	p.rest.Terms = need.terms
+	if j.MayScanAll {
+		p.costs = CostScan
+	}
+
+	// A lookup, and whatever stands in for one, finds only the exact value.
+	if value := &need.unique; value.field != "" {
+		op := need.terms[value.term].Op &^ search.Caseless
+		excludesArrays := value.hasElements && op == search.Equal // a lookup would find their elements too
+		p.literalPlus = op == search.HasLooseText
+
+		if value.isVerified && !slices.Contains(j.unsuitable, FromUnique) {
+			if !excludesArrays { // the lookup proves the term, and no jump passes a required term
+				p.rest.Terms = slices.Concat(need.terms[:value.term], need.terms[value.term+1:])
 			}
-			return asLookups(p, []lookup{{p.field, canonical, shard.ReservationID(p.field, canonical)}})
+			id := shard.ReservationID(value.field, value.canonical)
+			return asLookups(p, []lookup{{field: value.field, value: value.canonical, id: id}})
 		}
 
-		op := search.Equal
-		if hasElements && !excludesArrays {
-			op = search.Has
+		exact := search.Equal
+		if value.hasElements && !excludesArrays {
+			exact = search.Has
 		}
-		p.rest.Terms = slices.Clone(p.rest.Terms)
-		p.rest.Terms[at].Op = op | (exact.Op & search.Caseless)
+		p.rest.Terms = withOperator(need.terms, value.term, exact)
 	}
 
 	// The email index ignores only ASCII case. A list that is no search has nothing else, and logins must go on.
-	if email != "" && p.rest.Terms[byEmail].Op&search.Caseless != 0 {
-		if q.IsSearch {
+	if need.caselessEmail {
+		isASCII := utf8.RuneCountInString(need.indexed.Email) == len(need.indexed.Email)
+		switch {
+		case q.IsSearch:
 			return p
-		} else if at >= 0 && utf8.RuneCountInString(email) < len(email) {
+		case p.field != "" && !isASCII:
 			return plan{source: FromScan, refusal: notVerifiedError(p.field)}
 		}
 	}
 
-	isCovered := covered == len(p.rest.Terms) && q.Search.Order == ""
-	hasIndex := covered > 0 && !slices.Contains(j.unsuitable, FromIndex)
-	switch {
-	case isCovered && covered == 0:
-		p.source = FromShards
-	case hasIndex:
-		p.source, p.indexed = FromIndex, indexed
-		p.fullPages = true
-	default:
-		return p
-	}
-
-	switch {
-	case !isCovered: // the scan examines only the index's users
-		p.costs = CostList | CostPage
-	case IsLookup(indexed):
-		p.step, p.costs = stepList, CostLookup
-	case q.Search.Count:
-		p.step, p.costs = stepList, CostList
-	default:
-		p.step, p.costs = stepList, CostList|CostPage
-	}
+	preferListing(&p, j, need)
 
 	return p
+}
+
+// withOperator returns a copy of terms in which one has another operator. It still ignores case if it did.
+func withOperator(terms []search.Term, i int, op search.Op) []search.Term {
+	terms = slices.Clone(terms)
+	terms[i].Op = op | (terms[i].Op & search.Caseless)
+
+	return terms
+}
+
+// preferListing makes the plan of a scan read the shards, or the email or group index, if one of them can serve it.
+func preferListing(p *plan, j *Job, need *requirements) {
+	isCovered := need.indexedTerms == len(p.rest.Terms) && p.rest.Order == "" // the source's users are the result
+	hasIndex := need.indexedTerms > 0 && !slices.Contains(j.unsuitable, FromIndex)
+
+	switch {
+	case isCovered && need.indexedTerms == 0:
+		p.source = FromShards
+	case hasIndex:
+		p.source = FromIndex
+		p.indexed = need.indexed
+		p.fullPages = true
+	default:
+		return
+	}
+
+	if isCovered { // otherwise the scan remains, but examines only the index's users
+		p.step = stepList
+	}
+	switch {
+	case isCovered && IsLookup(need.indexed):
+		p.costs = CostLookup
+	case isCovered && p.rest.Count:
+		p.costs = CostList
+	default:
+		p.costs = CostList | CostPage
+	}
 }
 
 // indexedFields returns the fields, as in a term, that have a field index which has not failed a job.
@@ -213,8 +268,10 @@ func indexedFields(j *Job, indexed Indexed) (fields []string) {
 // is "". The nodes limit its work, so it is admitted like a list.
 func withFieldIndex(p plan, field string) plan {
 	if field != "" {
-		p.source, p.rest.Index = FromIndex, field
-		p.costs, p.fullPages = CostList|CostPage, true
+		p.source = FromIndex
+		p.rest.Index = field
+		p.costs = CostList | CostPage
+		p.fullPages = true
 	}
 
 	return p

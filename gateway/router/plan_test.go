@@ -62,9 +62,14 @@ func TestCaseIsIgnoredInEveryEquality(t *testing.T) {
 			q, _ := api.ParseListQuery(url.Values{"filter": {text}})
 			p := planFor(&q, constraints, 3)
 			rest := &p.rest
-			got := search.Matches(search.NewMatcher(rest), &user)
-			if got != want || !search.IsValid(rest) || (want && p.source != source) {
-				t.Errorf("%s: got %t from %s", text, got, p.source)
+			if got := search.Matches(search.NewMatcher(rest), &user); got != want {
+				t.Errorf("%s: got %t, want %t", text, got, want)
+			}
+			if !search.IsValid(rest) {
+				t.Errorf("%s: nodes would refuse %+v", text, rest)
+			}
+			if want && p.source != source {
+				t.Errorf("%s: got the source %s, want %s", text, p.source, source)
 			}
 		}
 	}

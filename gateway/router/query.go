@@ -151,7 +151,8 @@ func Advance(router *Router, j *Job) bool {
 		now := host.Clock()
 		j.attemptEnd = attemptEnd(j, now)
 		uniques := appendUniqueFields(make([]uniqueField, 0, 8), currentConstraints(router, j, now))
-		j.plan = planQuery(j, uniques)
+		need := findRequirements(j, uniques)
+		j.plan = planQuery(j, &need)
 		if j.query.IsGeneral && j.plan.source != FromUnique {
 			j.plan = planLookups(j, uniques, router.Views.Load().Views)
 		}

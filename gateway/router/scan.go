@@ -85,7 +85,7 @@ func readScan(router *Router, j *Job) error {
 	// The first frame goes alone if it may fill the page, or may show that a field index has too many candidates.
 	needsAll := rest.Count || rest.Order != ""
 
-frames:
+scanning:
 	for parallel := needsAll && rest.Index == ""; ; parallel = j.plan.fullPages {
 		frames := planScan(j, nodes, parallel)
 		mayEnd := !j.plan.fullPages && frontier(&j.scan) != j.query.After // a short page keeps the ordinary deadline
@@ -126,7 +126,7 @@ frames:
 		case rest.Index != "" && (IsFinal(err) || errors.Is(err, ErrBackfilling)):
 			return errUnsuitable // a scan gives the same result, whatever the other replica has
 		case mayEnd && !IsFinal(err):
-			break frames // the next page continues at another node
+			break scanning // the next page continues at another node
 		default:
 			return retryWithout(router, j, step.frames[failed], err)
 		}
@@ -146,8 +146,8 @@ func startScan(router *Router, j *Job, counts ShardCounts) []int {
 		order = j.plan.rest.Order
 	}
 	if j.scan.done == nil || j.scan.order != order {
-		j.scan = scan{order: order}
-		j.scan.after, j.scan.done = make([]string, router.Layout.Shards), make([]bool, router.Layout.Shards)
+		shards := router.Layout.Shards
+		j.scan = scan{order: order, after: make([]string, shards), done: make([]bool, shards)}
 		j.scan.after[j.Shard] = j.query.After
 	}
 
@@ -177,14 +177,10 @@ func planScan(j *Job, nodes []int, parallel bool) (frames []NodeFrame) {
 		perNode = indexFramesPerNode
 	}
 
+	finishShardsPast(&j.scan, selection.Below)
+
 	// The users without a value to order by come last, and cost much more to find. So they wait for all others.
-	rankedRemain := false
-	for s, after := range j.scan.after {
-		if j.scan.order != "" && len(selection.Below) > 0 && after >= string(selection.Below) {
-			j.scan.done[s] = true
-		}
-		rankedRemain = rankedRemain || !j.scan.done[s] && after < search.FirstUnranked
-	}
+	rankedRemain := hasRankedUsersLeft(&j.scan)
 
 	var busy [shard.MaxNodes]int
 	for s, node := range nodes {
@@ -205,14 +201,8 @@ func planScan(j *Job, nodes []int, parallel bool) (frames []NodeFrame) {
 			break
 		}
 
-		m := newQuery(wire.Search, wire.Search, q.Filter)
-		m.Selection = &selection
-		if j.plan.indexed.Fields != 0 {
-			m, room = newQuery(wire.List, wire.ListBy, j.plan.indexed), minFrameUsers
-		} else if !j.plan.fullPages {
-			m.Query = (*wire.Query)(&q.Simple)
-		}
-		m.Shard, m.Limit = uint64(s), uint64(room)
+		m := scanFrame(j, &selection, room)
+		m.Shard = uint64(s)
 		m.After = []byte(j.scan.after[s])
 		frames = append(frames, NodeFrame{node: node, message: m})
 	}
@@ -220,7 +210,52 @@ func planScan(j *Job, nodes []int, parallel bool) (frames []NodeFrame) {
 	return frames
 }
 
-// searchVersion returns the first protocol version that can carry a search.
+// finishShardsPast marks the shards in which a scan in the order of an index has reached a bound, if there is one.
+func finishShardsPast(progress *scan, bound []byte) {
+	if progress.order == "" || len(bound) == 0 {
+		return
+	}
+
+	for s, after := range progress.after {
+		if after >= string(bound) {
+			progress.done[s] = true
+		}
+	}
+}
+
+// hasRankedUsersLeft reports whether a shard may have further users with a value to order by.
+func hasRankedUsersLeft(progress *scan) bool {
+	for s, after := range progress.after {
+		if !progress.done[s] && after < search.FirstUnranked {
+			return true
+		}
+	}
+
+	return false
+}
+
+// scanFrame returns a request for up to limit of the users that a scan selects, or for the next users of its index.
+func scanFrame(j *Job, selection *wire.Selection, limit int) *wire.Message {
+	if j.plan.indexed.Fields != 0 { // the router tests these users itself
+		m := newQuery(wire.List, wire.ListBy, j.plan.indexed)
+		m.Limit = minFrameUsers
+		return m
+	}
+
+	m := newQuery(wire.Search, wire.Search, j.query.Filter)
+	m.Limit = uint64(limit)
+	m.Selection = selection
+
+	// A node of protocol version 5 gets only the Query, so a frame has one only if it holds all conditions.
+	if !j.plan.fullPages && api.FitsInSimple(j.query) {
+		m.Query = (*wire.Query)(&j.query.Simple)
+	}
+
+	return m
+}
+
+// searchVersion returns the first protocol version that can carry a search. It is not sent to an older node, but fails
+// with ErrNoSearch.
 func searchVersion(m *wire.Message) uint64 {
 	if m.Query != nil {
 		return wire.Attributes
@@ -239,14 +274,15 @@ func searchVersion(m *wire.Message) uint64 {
 
 func awaitStep(router *Router, sent exchange, deadline int64, cancel <-chan struct{}, ended chan<- scanStep) {
 	responses, failed, err := awaitAll(router, sent, deadline, cancel)
-	ended <- scanStep{sent, responses, failed, err}
+	ended <- scanStep{exchange: sent, responses: responses, failed: failed, err: err}
 }
 
 // advanceScan advances a scan by the responses of a step. It returns those that it has advanced by, even with an error.
 // failed is then the index of the frame that caused it.
 func advanceScan(progress *scan, step scanStep) (responses []*wire.Message, failed int, err error) {
 	for i, hits := range step.responses {
-		m, n := step.frames[i].message, uint64(len(hits.Records))
+		m := step.frames[i].message
+		n := uint64(len(hits.Records))
 		if m.Kind == wire.ListBy && hits.Kind == wire.Page {
 			hits = &wire.Message{Kind: wire.Hits, Shard: hits.Shard, Records: hits.Records, More: n == m.Limit}
 			if n > 0 {
@@ -255,7 +291,8 @@ func advanceScan(progress *scan, step scanStep) (responses []*wire.Message, fail
 		}
 
 		lacksCursor := len(hits.After) == 0 && (hits.More || n > 0)
-		if hits.Kind != wire.Hits || hits.Shard != m.Shard || n > m.Limit || lacksCursor {
+		isRequested := hits.Kind == wire.Hits && hits.Shard == m.Shard && n <= m.Limit
+		if !isRequested || lacksCursor {
 			node := step.nodes[step.frames[i].node].Name
 			return step.responses[:i], i, fmt.Errorf("%s did not return the requested search results", node)
 		}
@@ -272,7 +309,7 @@ func addMatch(progress *scan, user wire.Record, rank []byte) {
 	for _, text := range [...]*string{&user.ID, &user.Name, &user.Email, &user.Attributes} {
 		*text = strings.Clone(*text)
 	}
-	progress.best = append(progress.best, ranked{rank, user})
+	progress.best = append(progress.best, ranked{rank: rank, user: user})
 	progress.count++
 }
 
@@ -308,13 +345,15 @@ func frontier(progress *scan) (id string) {
 
 // finishScan returns the matches for a job's page. It sets the total, and the cursor of a scan that ends early.
 func finishScan(j *Job) ([]ranked, error) {
-	q, page := j.query, j.scan.best
+	page := j.scan.best
 	if s := slices.Index(j.scan.done, false); s >= 0 { // only a scan without an order ends early
 		page = page[:matchesThrough(page, s)]
 		j.Result.Next = api.EncodeCursor(frontier(&j.scan))
 	}
-	if j.plan.field != "" && len(page) == 0 && j.Result.Next != "" && !q.Walk {
-		// The caller expects a lookup, and would conclude that nobody has the value.
+
+	expectsLookup := j.plan.field != "" && !j.query.Walk
+	isInconclusive := len(page) == 0 && j.Result.Next != ""
+	if expectsLookup && isInconclusive { // the caller would conclude that nobody has the value
 		return nil, notVerifiedError(j.plan.field)
 	}
 

@@ -60,8 +60,8 @@ func RefuseOldLookup(all *shard.Constraints, version uint64, m *wire.Message) *w
 				!slices.ContainsFunc(known, isUsable)
 		} else if shard.HasOption(c.Field, shard.Each) && m.Selection != nil { // the sender compares the whole array
 			path := search.Path("", strings.TrimPrefix(field, shard.AttributePrefix))
-			at, _ := search.Required(m.Selection.Terms, path)
-			misses = at >= 0
+			_, _, isRequired := search.Required(m.Selection.Terms, path)
+			misses = isRequired
 		}
 		if misses {
 			return ErrorFrame(m.ID, wire.Stuck, "the release of this gateway or client cannot look up "+field+"; upgrade it")

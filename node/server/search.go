@@ -42,7 +42,7 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	defer releasePage(clients, conn)
 
 	if len(q.Terms) == 0 {
-		q.Terms = search.Compile(filter, (*search.Parameters)(m.Query), nil)
+		q.Terms = search.Compile(filter, (*search.SimpleQuery)(m.Query), nil)
 	}
 	purpose := bus.ScanUsers
 	if q.Index != "" {

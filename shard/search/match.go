@@ -19,8 +19,9 @@ type Matcher struct {
 	steps []step
 
 	// Memory that is reused for each user.
-	key, folded []byte
-	values      []string
+	key    []byte   // of the value that the current step examines
+	folded []byte   // the name and the email; empty until a step needs them
+	values []string // of the attribute that the current step examines
 }
 
 // step is a prepared term.
@@ -28,26 +29,30 @@ type step struct {
 	Term
 	operator Operator
 	caseless bool     // replaces the flag in Op
-	path     []string // of an attribute, as for fromKey
+	path     []string // the keys of an attribute, each as JSON and with its colon; nil for any other field
 	key      []byte   // of the value
 }
 
-// isInBounds is the operator of the step that ranks a user.
-const isInBounds Op = 0
+// rankUser is the operator of the step that sets Matcher.Rank. It holds if that is within the query's bounds.
+const rankUser Op = 0
+
+// nameEnd separates the name from the email in Matcher.folded. No text contains it, so no word is found across both.
+const nameEnd = 0xff
 
 // NewMatcher prepares a valid query.
 func NewMatcher(q *Query) *Matcher {
 	m := &Matcher{query: q, NeedsID: q.Order != ""}
 	terms := q.Terms
 	if q.Order != "" { // first, because few users are in bounds once a page is full
-		terms = append([]Term{{Field: q.Order, Op: isInBounds, Then: 1}}, terms...)
+		terms = append([]Term{{Field: q.Order, Op: rankUser, Then: 1}}, terms...)
 	}
 
 	for _, t := range terms {
 		caseless := t.Op&Caseless != 0
 		t.Op &^= Caseless
 		if t.Op == HasLooseText {
-			t.Field, t.Value = strings.ReplaceAll(t.Field, "+", " "), strings.ReplaceAll(t.Value, "+", " ")
+			t.Field = strings.ReplaceAll(t.Field, "+", " ")
+			t.Value = strings.ReplaceAll(t.Value, "+", " ")
 		}
 
 		s := step{Term: t, operator: OperatorOf(t.Op)}
@@ -55,7 +60,8 @@ func NewMatcher(q *Query) *Matcher {
 			s.key = appendKey(nil, t.Value)
 		}
 		if caseless && strings.HasPrefix(t.Value, `"`) {
-			s.caseless, s.key = true, append(s.key[:1], unique.Canonical(shard.IgnoreCase, string(s.key[1:]), 0)...)
+			s.caseless = true
+			s.key = append(s.key[:1], unique.Canonical(shard.IgnoreCase, string(s.key[1:]), 0)...)
 		}
 
 		switch {
@@ -69,7 +75,7 @@ func NewMatcher(q *Query) *Matcher {
 			m.NeedsID = true
 		case t.Field == "email":
 			lowerASCII(s.key)
-		case t.Field != "name":
+		case t.Field != "name": // the group or a time
 			whole, fraction, _ := strings.Cut(t.Value, ".")
 			n, _ := strconv.ParseInt(whole, 10, 64)
 			s.key = append(appendIntegerKey(nil, n), strings.TrimRight(fraction, "0")...) // between n and n+1
@@ -80,23 +86,26 @@ func NewMatcher(q *Query) *Matcher {
 	return m
 }
 
-// Matches reports whether a query selects a user.
+// Matches reports whether a query selects a user. It runs for each user of a scan, so it decodes only what a step
+// examines, and reuses the memory of m.
 func Matches(m *Matcher, user *shard.Record) bool {
 	m.folded = m.folded[:0]
 
 	for i := 0; i < len(m.steps); {
-		s, holds := &m.steps[i], false
+		s := &m.steps[i]
+		onlyRanks := s.Op == rankUser // such a step needs the user's key, but has no test for it
+		holds := false
 		m.key = m.key[:0]
 
 		switch {
 		case s.Op == Contains:
 			if len(m.folded) == 0 {
-				m.folded = append(AppendFolded(m.folded, user.Name), 0xff) // no text contains this byte
+				m.folded = append(AppendFolded(m.folded, user.Name), nameEnd)
 				m.folded = AppendFolded(m.folded, user.Email)
 			}
 			holds = len(s.key) > 0 && bytes.Contains(m.folded, s.key)
 
-		case s.path == nil:
+		case s.path == nil: // one of Fields
 			if s.Field == "id" && user.ID == "" {
 				user.ID, _ = shard.KeyID(m.StoredKey)
 			}
@@ -104,35 +113,37 @@ func Matches(m *Matcher, user *shard.Record) bool {
 			if s.caseless && s.Field == "email" {
 				m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, user.Email, 0)...)
 			}
-			holds = s.Op != isInBounds && len(m.key) > 0 && s.operator.test(s, m.key, "")
+			hasValue := len(m.key) > 0
+			holds = !onlyRanks && hasValue && s.operator.test(s, m.key, "")
 
-		default:
-			attributes := user.Attributes
-			if s.Op == HasLooseText {
-				attributes = strings.ReplaceAll(attributes, "+", " ")
-			}
-			m.values = appendValues(m.values[:0], fromKey(attributes, s.path[0]), s.path[1:], s.operator.members)
+		default: // an attribute, of whose values one must pass the test
+			member := fromKey(attributesFor(s, user), s.path[0])
+			m.values = appendValues(m.values[:0], member, s.path[1:], s.operator.members)
 			for _, value := range m.values {
 				if s.Op == Present {
-					holds = holds || (value != "null" && value != `""` && value != "[]" && value != "{}")
-					continue
+					holds = !isEmpty(value)
+				} else {
+					m.key = appendKey(m.key[:0], value)
+					if s.caseless && m.key[0] == stringKey {
+						m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, string(m.key[1:]), 0)...)
+					}
+					holds = !onlyRanks && value != "null" && s.operator.test(s, m.key, value)
 				}
-				m.key = appendKey(m.key[:0], value)
-				if s.caseless && m.key[0] == stringKey {
-					m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, string(m.key[1:]), 0)...)
+				if holds {
+					break
 				}
-				holds = holds || (s.Op != isInBounds && value != "null" && s.operator.test(s, m.key, value))
 			}
 			clear(m.values) // the user may be in RocksDB's memory
 		}
 
-		if q := m.query; s.Op == isInBounds {
-			m.Rank = appendRank(m.Rank[:0], m.key, q.Descending)
-			if user.ID == "" && isBelow(m.Rank, q.Below) {
+		if onlyRanks {
+			// The id ends a rank. It cannot lower one, so it is not decoded for a user who already comes too late.
+			m.Rank = appendRank(m.Rank[:0], m.key, m.query.Descending)
+			if user.ID == "" && isBelow(m.Rank, m.query.Below) {
 				user.ID, _ = shard.KeyID(m.StoredKey)
 			}
 			m.Rank = append(m.Rank, user.ID...)
-			holds = isBelow(m.Rank, q.Below) && bytes.Compare(m.Rank, q.Above) > 0
+			holds = isBelow(m.Rank, m.query.Below) && bytes.Compare(m.Rank, m.query.Above) > 0
 		}
 
 		advance := s.Else
@@ -148,4 +159,24 @@ func Matches(m *Matcher, user *shard.Record) bool {
 	return true
 }
 
+// attributesFor returns a user's attributes as a step compares them.
+func attributesFor(s *step, user *shard.Record) string {
+	if s.Op == HasLooseText {
+		return strings.ReplaceAll(user.Attributes, "+", " ")
+	}
+
+	return user.Attributes
+}
+
+// isEmpty reports whether a JSON value in normal form fails the operator Present.
+func isEmpty(value string) bool {
+	switch value {
+	case "null", `""`, "[]", "{}":
+		return true
+	}
+
+	return false
+}
+
+// isBelow reports whether a rank precedes an upper bound, which may be empty for none.
 func isBelow(rank, bound []byte) bool { return len(bound) == 0 || bytes.Compare(rank, bound) < 0 }

@@ -67,25 +67,30 @@ func Quote(text string) string {
 	return string(quoted)
 }
 
-// Required finds a term by which every selected user has a certain value in a field. It returns the term's index, or
-// -1, and the value without quotes. For an attribute, only a string counts.
-func Required(terms []Term, field string) (index int, value string) {
+// Required finds a term by which every selected user has a certain value in a field. It returns the term's index, and
+// the value without quotes. For an attribute, only a string counts.
+func Required(terms []Term, field string) (index int, value string, found bool) {
 	reach := 0 // the furthest term to which an earlier one can advance
 	for i, t := range terms {
+		canBeSkipped := reach > i
+		reach = max(reach, i+int(max(t.Then, t.Else)))
+
 		op := t.Op &^ Caseless
 		isEquality := op == Equal || op == HasText || op == HasLooseText
-		if reach <= i && t.Then == 1 && t.Else == 0 && t.Field == field && isEquality {
-			if field == "group" {
-				return i, t.Value
-			}
-			if text, err := jsontext.AppendUnquote(make([]byte, 0, 64), t.Value); err == nil {
-				return i, string(text)
-			}
+		mustHold := !canBeSkipped && t.Then == 1 && t.Else == 0
+		if t.Field != field || !isEquality || !mustHold {
+			continue
 		}
-		reach = max(reach, i+int(max(t.Then, t.Else)))
+
+		if field == "group" {
+			return i, t.Value, true
+		}
+		if text, err := jsontext.AppendUnquote(make([]byte, 0, 64), t.Value); err == nil {
+			return i, string(text), true
+		}
 	}
 
-	return -1, ""
+	return 0, "", false
 }
 
 // IgnoreCase returns terms in which each test of a field is Caseless, if its operator can be.
@@ -107,9 +112,13 @@ var validPath = regexp.MustCompile(`^(?:"(?:\\.|[^"\\\n])*"\n)*"(?:\\.|[^"\\\n])
 func IsValid(q *Query) bool {
 	isField := func(f string) bool { return slices.Contains(Fields, f) || validPath.MatchString(f) }
 	for i, t := range q.Terms {
-		t.Op &^= Caseless
-		hasOperands := (t.Op == Contains || isField(t.Field)) && (t.Op == Present || jsontext.Value(t.Value).IsValid())
-		if !hasOperands || OperatorOf(t.Op).Since == 0 || max(t.Then, t.Else) > uint64(len(q.Terms)-i) {
+		op := t.Op &^ Caseless
+		isKnown := OperatorOf(op).Since != 0
+		hasField := op == Contains || isField(t.Field)
+		hasValue := op == Present || jsontext.Value(t.Value).IsValid()
+		isWellFormed := isKnown && hasField && hasValue
+		jumpsPastEnd := max(t.Then, t.Else) > uint64(len(q.Terms)-i)
+		if !isWellFormed || jumpsPastEnd {
 			return false
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"tandem/shard"
 )
 
-func matcherOf(p Parameters, f shard.Filter) *Matcher {
-	return NewMatcher(&Query{Terms: Compile(f, &p, nil)})
+func matcherOf(q SimpleQuery, f shard.Filter) *Matcher {
+	return NewMatcher(&Query{Terms: Compile(f, &q, nil)})
 }
 
 func TestTextIgnoresCaseAndAccents(t *testing.T) {
@@ -49,13 +49,13 @@ func TestTextIgnoresCaseAndAccents(t *testing.T) {
 		{"\u0301", "José", false},
 	} {
 		for _, user := range []shard.Record{{Name: c.name}, {Email: c.name}} {
-			if got := Matches(matcherOf(Parameters{Text: c.text}, shard.Filter{}), &user); got != c.want {
+			if got := Matches(matcherOf(SimpleQuery{Text: c.text}, shard.Filter{}), &user); got != c.want {
 				t.Errorf("%q in %+v: got %v, want %v", c.text, user, got, c.want)
 			}
 		}
 	}
 
-	if Matches(matcherOf(Parameters{Text: "aa"}, shard.Filter{}), &shard.Record{Name: "a", Email: "a"}) {
+	if Matches(matcherOf(SimpleQuery{Text: "aa"}, shard.Filter{}), &shard.Record{Name: "a", Email: "a"}) {
 		t.Error("a text matched across the name and the email")
 	}
 }
@@ -78,9 +78,12 @@ func TestAttributeMatchesScalarsAndArraysAtTheTopLevel(t *testing.T) {
 		{"blank", "", true}, {"z", "role", true}, {"admin", "age", false}, {"missing", "", false},
 		{"first+name", "Mary+Ann", true}, {"phone", "+44", true}, {"phone", " 44", false}, {"big", "1e+5", true},
 	} {
-		m := matcherOf(Parameters{Attributes: []Attribute{{Key: c.key, Text: c.text}}}, shard.Filter{})
-		if got := Matches(m, &user); got != c.want || Matches(m, &shard.Record{}) {
-			t.Errorf("%s=%s: got %v, want %v, and no match without attributes", c.key, c.text, got, c.want)
+		m := matcherOf(SimpleQuery{Attributes: []Attribute{{Key: c.key, Text: c.text}}}, shard.Filter{})
+		if got := Matches(m, &user); got != c.want {
+			t.Errorf("%s=%s: got %v, want %v", c.key, c.text, got, c.want)
+		}
+		if Matches(m, &shard.Record{}) {
+			t.Errorf("%s=%s matches a user without attributes", c.key, c.text)
 		}
 	}
 }
@@ -89,21 +92,30 @@ func TestConditionsCombineAndUnknownTimesMatchNone(t *testing.T) {
 	ada := shard.Record{Name: "Ada", Group: 7, Created: 100, Updated: 200}
 	old := shard.Record{Name: "Ada", Group: 7}
 
-	for i, c := range []struct {
-		query Parameters
+	for name, c := range map[string]struct {
+		query SimpleQuery
 		group int64
 		want  bool
 	}{
-		{Parameters{CreatedAfter: 99}, 7, true}, {Parameters{CreatedAfter: 100}, 7, false},
-		{Parameters{CreatedBefore: 101}, 7, true}, {Parameters{CreatedBefore: 100}, 7, false},
-		{Parameters{CreatedAfter: -1}, 7, true}, {Parameters{UpdatedAfter: -1}, 7, true}, {Parameters{CreatedBefore: -1}, 7, false},
-		{Parameters{UpdatedAfter: 199}, 7, true}, {Parameters{UpdatedAfter: 200}, 7, false},
-		{Parameters{Text: "ada", CreatedAfter: 1}, 7, true}, {Parameters{Text: "bob", CreatedAfter: 1}, 7, false},
-		{Parameters{Text: "ada", CreatedAfter: 1}, 8, false},
+		"created after an earlier time": {query: SimpleQuery{CreatedAfter: 99}, group: 7, want: true},
+		"created after the same time":   {query: SimpleQuery{CreatedAfter: 100}, group: 7},
+		"created before a later time":   {query: SimpleQuery{CreatedBefore: 101}, group: 7, want: true},
+		"created before the same time":  {query: SimpleQuery{CreatedBefore: 100}, group: 7},
+		"created after 1969":            {query: SimpleQuery{CreatedAfter: -1}, group: 7, want: true},
+		"updated after 1969":            {query: SimpleQuery{UpdatedAfter: -1}, group: 7, want: true},
+		"created before 1970":           {query: SimpleQuery{CreatedBefore: -1}, group: 7},
+		"updated after an earlier time": {query: SimpleQuery{UpdatedAfter: 199}, group: 7, want: true},
+		"updated after the same time":   {query: SimpleQuery{UpdatedAfter: 200}, group: 7},
+		"all conditions hold":           {query: SimpleQuery{Text: "ada", CreatedAfter: 1}, group: 7, want: true},
+		"another name":                  {query: SimpleQuery{Text: "bob", CreatedAfter: 1}, group: 7},
+		"another group":                 {query: SimpleQuery{Text: "ada", CreatedAfter: 1}, group: 8},
 	} {
 		m := matcherOf(c.query, shard.Filter{Fields: shard.HasGroup, Group: c.group})
-		if got := Matches(m, &ada); got != c.want || Matches(m, &old) {
-			t.Errorf("case %d: got %v, want %v, and no match without times", i, got, c.want)
+		if got := Matches(m, &ada); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+		if Matches(m, &old) {
+			t.Errorf("%s: a user without times matches", name)
 		}
 	}
 }

@@ -16,7 +16,7 @@ func (s *Store) search(m *wire.Message) *wire.Message {
 
 	page := s.page(&wire.Message{Kind: wire.List, Shard: m.Shard, After: m.After, Limit: uint64(s.MaxPage)})
 	filter := shard.Filter{Fields: m.Fields, Email: m.Record.Email, Group: m.Record.Group}
-	simple := search.Query{Terms: search.Compile(filter, (*search.Parameters)(m.Query), nil)}
+	simple := search.Query{Terms: search.Compile(filter, (*search.SimpleQuery)(m.Query), nil)}
 	q := cmp.Or((*search.Query)(m.Selection), &simple)
 	matcher := search.NewMatcher(q)
 

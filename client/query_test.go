@@ -1,0 +1,60 @@
+package client
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/gateway/api"
+)
+
+func TestQueryHasAFieldForEachParameter(t *testing.T) {
+	examples := map[reflect.Type]any{}
+	for _, example := range []any{"x", 1, true, new(int64), time.Unix(1, 0), []string{"x"},
+		map[string]string{"k": "x"}} {
+		examples[reflect.TypeOf(example)] = example
+	}
+
+	sent := map[string]bool{}
+	for field := range reflect.TypeFor[Query]().Fields() {
+		if field.Name == "Args" { // a part of Filter
+			continue
+		}
+		example, ok := examples[field.Type]
+		if !ok {
+			t.Fatalf("add an example of the type of Query.%s to this test", field.Name)
+		}
+
+		var q Query
+		reflect.ValueOf(&q).Elem().FieldByIndex(field.Index).Set(reflect.ValueOf(example))
+		values, err := pageOf(q)
+		if err != nil {
+			t.Fatalf("Query.%s: %v", field.Name, err)
+		}
+		if values.Get("after") == "" { // every page has it
+			values.Del("after")
+		}
+		if len(values) == 0 {
+			t.Errorf("Query.%s sets no parameter; add it to filterOf in client/query.go", field.Name)
+		}
+
+		for name := range values {
+			p := api.ParameterOf(name)
+			sent[p.Name] = true
+			if p.Kind == 0 {
+				t.Errorf("Query.%s sets %s; add that to Parameters in gateway/api/parameters.go", field.Name, name)
+			}
+			if p.Kind == api.TimeBound && !strings.EqualFold(field.Name, strings.ReplaceAll(name, "_", "")) {
+				t.Errorf("Query.%s sets %s, want the parameter of its own name", field.Name, name)
+			}
+		}
+	}
+
+	for _, name := range api.ParameterNames() {
+		isUnneeded := name == "offset" || name == "include" // a client pages by cursor, and has its own options
+		if !sent[name] && !isUnneeded {
+			t.Errorf("no field sets %s; add one to Query and to filterOf in client/query.go", name)
+		}
+	}
+}
