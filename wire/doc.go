@@ -2,7 +2,7 @@
 // bytes and back, and has no connections, state or goroutines of its own. This comment specifies the protocol in enough
 // detail to implement it in another language. docs/internals/wire.md has the part that a simple client needs.
 //
-// To add a frame kind, add its constant in message.go, its name in shape.go, its row in layout.go and in the frame
+// To add a frame kind, add its constant in kind.go, its name in shape.go, its row in layout.go and in the frame
 // table below, and a sample in wire_test.go. In layout.go, also list it in hasChecksum if it needs a checksum, and
 // check that kindCount excludes it from earlier versions. Changing the frames of a released version requires a new
 // version.
@@ -143,7 +143,8 @@
 //	get          reads one user or, with a revision, one reservation; a backup forwards it to the leader
 //	write        creates, updates, deletes or, from version 5, replaces one user; forwarded like get. The
 //	             operations reserve and fence, also from version 5, keep values unique; see shard.Reserve
-//	outcome      response to get and write
+//	outcome      response to get and write. With the results from 10 (unreserved) on, there is no user: the record's
+//	             second element names the field that the result is about, and its third may give a detail
 //	count        requests the user counts of shards
 //	counts       response to count
 //	list         requests a range of one shard's users

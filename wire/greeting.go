@@ -6,6 +6,28 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
+// Greeting describes the sender of a hello or a welcome. If its version range does not overlap ours, only Least and
+// Most are decoded.
+type Greeting struct {
+	Least, Most uint64 // lowest and highest supported protocol version
+	Cluster     string
+	Role        string // "gateway", "client" or "node"
+	Name        string
+	Build       string     // human-readable description of the binary
+	Incarnation [16]byte   // the cluster's UUID; zero until the sender knows it
+	Ring        uint64     // xxhash64 of the node names in ring order, joined by ","
+	Shards      uint64     // number of shards
+	Lease       int64      // the sender's --lease in ns; a gateway leaves Lease and all later fields zero
+	Grace       int64      // the sender's --grace in ns
+	Store       uint64     // Raft member id of the sender's store
+	Start       StoreStart // identifies the sending process
+	Recovered   uint64     // the epoch of the latest recovery that the sender, also a gateway, knows
+}
+
+// StoreStart identifies one run of a node's process. Number increases each time a process starts on the store, and
+// Nonce is random.
+type StoreStart struct{ Number, Nonce uint64 }
+
 const (
 	// maxGreetingElements limits the length of a greeting in any version, including future ones.
 	maxGreetingElements = 32

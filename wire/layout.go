@@ -9,7 +9,7 @@ var layouts = [][]field{
 	Pong:        {clock, text},
 	Get:         {shard, userID, constraintRevision},
 	Write:       {shard, deadline, request, op, fields, plainRecord, record, match, unless, constraintRevision, tokens},
-	Outcome:     {result, touched, plainRecord, record, times},
+	Outcome:     {result, touched, plainOutcomeRecord, outcomeRecord, times},
 	Count:       {shards},
 	Counts:      {counts},
 	List:        {shard, offset, after, limit},
@@ -142,6 +142,7 @@ var (
 	// Attributes changes the elements of a record, so each field with records has a form for earlier versions.
 	plainRecord, plainRecords, plainEntries = recordFields(plainRecordElements, Least, Attributes-1)
 	record, records, entries                = recordFields(recordElements, Attributes, 0)
+	plainOutcomeRecord, outcomeRecord       = inOutcome(plainRecord), inOutcome(record)
 
 	views = listField("views", viewElements, maxViews, writeView, readView,
 		func(m *Message) *[]View { return &m.Views })

@@ -43,6 +43,30 @@ func recordFields(elements []Shape, since, until uint64) (one, list, log field) 
 	return one, list, log
 }
 
+// inOutcome adapts a record's field to an Outcome frame. That frame has no element for Message.Detail. A result with a
+// detail has no user, so on the wire the detail takes the place of the record's email.
+func inOutcome(record field) field {
+	elements := len(record.shape.Elements)
+
+	record.encode = func(e *msgpack.Encoder, m *Message) error {
+		if m.Detail == "" {
+			return writeRecord(e, &m.Record, elements)
+		}
+		withDetail := m.Record
+		withDetail.Email = m.Detail
+		return writeRecord(e, &withDetail, elements)
+	}
+	record.decode = func(d *decoder, m *Message) error {
+		err := readRecord(d, &m.Record, elements)
+		if NamesField(m.Result) {
+			m.Detail = m.Record.Email
+			m.Record.Email = ""
+		}
+		return err
+	}
+	return record
+}
+
 func writeRecord(e *msgpack.Encoder, r *Record, elements int) error {
 	err := errors.Join(e.EncodeArrayLen(elements), e.EncodeString(r.ID), e.EncodeString(r.Name),
 		e.EncodeString(r.Email), e.EncodeInt(r.Group), e.EncodeUint(r.Epoch), e.EncodeUint(r.LSN))
@@ -74,7 +98,8 @@ func readRecord(d *decoder, r *Record, elements int) error {
 
 // writeEntry writes an entry whose record has the given number of elements.
 func writeEntry(e *msgpack.Encoder, n *Entry, elements int) error {
-	r := Record{n.ID, n.Name, n.Email, n.Group, n.Epoch, n.LSN, n.Attributes, n.Created, n.Updated}
+	r := Record{ID: n.ID, Name: n.Name, Email: n.Email, Group: n.Group, Epoch: n.Epoch, LSN: n.LSN,
+		Attributes: n.Attributes, Created: n.Created, Updated: n.Updated}
 	return errors.Join(e.EncodeBytes(n.Request[:]), e.EncodeUint(uint64(n.Result)), writeRecord(e, &r, elements),
 		e.EncodeInt(n.Wall))
 }

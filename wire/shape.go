@@ -50,7 +50,7 @@ func (c Codec) Layouts() []Layout {
 	return table
 }
 
-// The names of kinds and enumeration values. A test compares them with the constants in message.go.
+// The names of kinds and enumeration values. A test compares them with the constants.
 var (
 	kindNames = strings.Fields(`error hello welcome ping pong get write outcome count counts list page ask position
 		append stored applied streamerror snapbegin snapdata snapend leaseping leasepong raft views storedpiece

@@ -14,10 +14,10 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// constants returns the lower-case names of the constants of a type in message.go, in order.
-func constants(t *testing.T, kind string) (names []string) {
+// constants returns the lower-case names of the constants of a type in a file, in order.
+func constants(t *testing.T, path, kind string) (names []string) {
 	t.Helper()
-	file, err := parser.ParseFile(token.NewFileSet(), "message.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,15 +39,15 @@ func constants(t *testing.T, kind string) (names []string) {
 
 // TestNamesMatchConstants checks that every kind and enumeration value has a name for the tools.
 func TestNamesMatchConstants(t *testing.T) {
-	kinds := constants(t, "Kind")
+	kinds := constants(t, "kind.go", "Kind")
 	for _, c := range []struct {
 		name        string
 		words, want []string
 	}{
 		{"kind", kindNames, kinds[:len(kinds)-1]}, // without kindEnd
-		{"code", codeNames[1:], constants(t, "Code")},
-		{"op", opNames[1:], constants(t, "Op")},
-		{"result", resultNames[1:], constants(t, "Result")},
+		{"code", codeNames[1:], constants(t, "code.go", "Code")},
+		{"op", opNames[1:], constants(t, "user.go", "Op")},
+		{"result", resultNames[1:], constants(t, "user.go", "Result")},
 	} {
 		if len(c.want) == 0 || !slices.Equal(c.words, c.want) {
 			t.Errorf("names of %s: got %q, want the constants %q", c.name, c.words, c.want)

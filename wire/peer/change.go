@@ -47,23 +47,23 @@ func RequestFrame(s int, c *shard.Change) *wire.Message {
 	return m
 }
 
-// SetOutcome puts the result of a reply into an outcome frame, which carries Reply.Field as its record's name, and
-// Reply.Detail as its email.
+// SetOutcome puts the result of a reply into an outcome frame.
 func SetOutcome(m *wire.Message, reply *shard.Reply) {
 	m.Result = reply.Result
-	m.Touched = uint64(reply.Touched)
 	m.Record = wire.Record(reply.Record)
-	if m.Result >= wire.Unreserved {
-		m.Record.Name, m.Record.Email = reply.Field, reply.Detail
+	m.Detail = reply.Detail
+	m.Touched = uint64(reply.Touched)
+	if wire.NamesField(m.Result) {
+		m.Record.Name = reply.Field
 	}
 }
 
 // OutcomeOf is the inverse of SetOutcome.
 func OutcomeOf(m *wire.Message) shard.Reply {
-	reply := shard.Reply{Result: m.Result, Record: shard.Record(m.Record), Touched: int(m.Touched)}
-	if m.Result >= wire.Unreserved {
-		reply.Field, reply.Record.Name = m.Record.Name, ""
-		reply.Detail, reply.Record.Email = m.Record.Email, ""
+	reply := shard.Reply{Result: m.Result, Record: shard.Record(m.Record), Detail: m.Detail, Touched: int(m.Touched)}
+	if wire.NamesField(m.Result) {
+		reply.Field = m.Record.Name
+		reply.Record.Name = ""
 	}
 
 	return reply

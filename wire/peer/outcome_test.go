@@ -1,28 +1,71 @@
 package peer
 
 import (
+	"bytes"
 	"testing"
 
 	"tandem/shard"
 	"tandem/wire"
 )
 
-func TestAFieldTravelsAsTheRecordsName(t *testing.T) {
-	for reply, want := range map[shard.Reply]wire.Record{
-		{Result: shard.Unreserved, Record: shard.Record{ID: "#1"}, Field: "email"}: {ID: "#1", Name: "email"},
-		{Result: shard.Exists, Record: shard.Record{ID: "a", Name: "Ada"}}:         {ID: "a", Name: "Ada"},
-
-		{Result: shard.NotString, Field: "attributes.login"}: {Name: "attributes.login"},
-		{Result: shard.Taken, Field: "email", Touched: 2}:    {Name: "email"},
-		{Result: shard.Forbidden, Field: "pin"}:              {Name: "pin"},
+// A reply survives the wire, in the bytes that earlier releases send: its field and its detail are in the record.
+func TestOutcomesRoundTrip(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		reply  shard.Reply
+		onWire wire.Record
+	}{
+		{
+			name:   "a user",
+			reply:  shard.Reply{Result: shard.Exists, Record: shard.Record{ID: "a", Name: "Ada", Email: "ada@x"}},
+			onWire: wire.Record{ID: "a", Name: "Ada", Email: "ada@x"},
+		},
+		{
+			name:   "a missing token",
+			reply:  shard.Reply{Result: shard.Unreserved, Record: shard.Record{ID: "#1"}, Field: "email"},
+			onWire: wire.Record{ID: "#1", Name: "email"},
+		},
+		{
+			name:   "no string",
+			reply:  shard.Reply{Result: shard.NotString, Field: "attributes.login"},
+			onWire: wire.Record{Name: "attributes.login"},
+		},
+		{
+			name:   "a taken value",
+			reply:  shard.Reply{Result: shard.Taken, Field: "email", Touched: 2},
+			onWire: wire.Record{Name: "email"},
+		},
+		{
+			name:   "a taken element",
+			reply:  shard.Reply{Result: shard.Taken, Field: "attributes.logins", Detail: "3"},
+			onWire: wire.Record{Name: "attributes.logins", Email: "3"},
+		},
+		{
+			name:   "a private attribute",
+			reply:  shard.Reply{Result: shard.Forbidden, Field: "pin"},
+			onWire: wire.Record{Name: "pin"},
+		},
 	} {
-		var m wire.Message
-		SetOutcome(&m, &reply)
-		if m.Record != want {
-			t.Errorf("result %d: sent the record %+v, want %+v", reply.Result, m.Record, want)
-		}
-		if got := OutcomeOf(&m); got != reply {
-			t.Errorf("received %+v, want %+v", got, reply)
-		}
+		t.Run(c.name, func(t *testing.T) {
+			for version := uint64(wire.Least); version <= wire.Most; version++ {
+				codec := wire.NewCodec().As(version)
+				sent := wire.Message{Kind: wire.Outcome}
+				SetOutcome(&sent, &c.reply)
+				frame := codec.AppendFrame(nil, &sent)
+
+				earlier := wire.Message{Kind: wire.Outcome, Result: sent.Result, Touched: sent.Touched, Record: c.onWire}
+				if want := codec.AppendFrame(nil, &earlier); !bytes.Equal(frame, want) {
+					t.Errorf("version %d: sent %x, want %x", version, frame, want)
+				}
+
+				var received wire.Message
+				if err := codec.Decode(&received, frame[wire.HeadSize:]); err != nil {
+					t.Fatalf("version %d: %v", version, err)
+				}
+				if got := OutcomeOf(&received); got != c.reply {
+					t.Errorf("version %d: received %+v, want %+v", version, got, c.reply)
+				}
+			}
+		})
 	}
 }

@@ -16,9 +16,9 @@ func UntilBeat(now int64, interval time.Duration) time.Duration {
 	return interval - time.Duration(now)%interval
 }
 
-// timerSlack is how late, in ns, the kernel may fire this process's timers. It is small compared with Tandem's tick
+// timerSlack is how late the kernel may fire this process's timers. It is small compared with Tandem's tick
 // intervals of 10 ms and more. With half this slack, nodes use 10% more CPU per created user.
-const timerSlack = 2e6
+const timerSlack = 2 * time.Millisecond
 
 // slackEnv is set in the environment of a process whose timer slack CoarseTimers has already raised.
 const slackEnv = "TANDEM_TIMER_SLACK_SET"
@@ -42,7 +42,7 @@ func CoarseTimers() {
 	var fileLimit unix.Rlimit
 	err := errors.Join(
 		unix.Getrlimit(unix.RLIMIT_NOFILE, &fileLimit),
-		setTimerSlack(timerSlack),
+		setTimerSlack(uintptr(timerSlack)),
 		os.Setenv(slackEnv, "1"))
 	if err != nil {
 		return
