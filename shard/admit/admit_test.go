@@ -293,7 +293,7 @@ func releaseAll(t *testing.T, n int, load loadSample) (first, last int64, withRo
 	g.holds.rate = load.arrivals * 100
 
 	for next := 0; g.Held > 0; {
-		last += ReleaseEvery
+		last += int64(ReleaseEvery)
 		g.holds.sample = load
 
 		var r Released

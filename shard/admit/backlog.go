@@ -1,13 +1,15 @@
 package admit
 
+import "time"
+
 const (
 	// overloadLasts is how long a gate stays overloaded after a backlog, in ns. It outlasts Retry-After, during which
 	// the rejected clients are away.
-	overloadLasts = 2e9
+	overloadLasts = int64(2 * time.Second)
 
 	// perRejection is how much each rejection prolongs an overload, in ns. So shedding 100 requests a second keeps it
 	// up, but the few rejections that a slow machine causes do not.
-	perRejection = 10e6
+	perRejection = int64(10 * time.Millisecond)
 )
 
 // backlog is what a gate knows about its overload.

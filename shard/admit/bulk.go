@@ -3,20 +3,21 @@ package admit
 import (
 	"math"
 	"slices"
+	"time"
 )
 
 const (
 	// Waited is the latency, in ns, from which a read or write has waited for other work.
-	Waited = 40e6
+	Waited = int64(40 * time.Millisecond)
 
 	// CutEvery is the least time between two cuts of a Duty, so that one stall counts once. It is also the usual period
 	// of a CPU quota.
-	CutEvery = 100e6
+	CutEvery = int64(100 * time.Millisecond)
 
 	cutTo       = 0.75
-	doubleEvery = 3e9
-	leastDuty   = 0.2 // of the limit, so that bulk work never starves
-	maxPause    = 1e9 // a step that hung says nothing about the cost of the next one
+	doubleEvery = int64(3 * time.Second)
+	leastDuty   = 0.2                // of the limit, so that bulk work never starves
+	maxPause    = int64(time.Second) // a step that hung says nothing about the cost of the next one
 
 	// quotaPerJob lets a flush and a compaction run together within a CPU quota. A process that exceeds its quota is
 	// stopped for the rest of the period, with its requests and lease renewals.
@@ -34,7 +35,7 @@ func ShareAt(d Duty, limit float64, now int64) float64 {
 	if d.share == 0 {
 		return limit
 	}
-	return min(d.share*math.Exp2(float64(now-d.cutAt)/doubleEvery), limit)
+	return min(d.share*math.Exp2(float64(now-d.cutAt)/float64(doubleEvery)), limit)
 }
 
 // Cut returns the duty after a request has waited.
@@ -47,7 +48,7 @@ func Cut(d Duty, limit float64, now int64) Duty {
 
 // Pause returns how many ns a job with the given share rests after a step that took worked ns.
 func Pause(share float64, worked int64) int64 {
-	return int64(min(float64(worked)*max(1/share-1, 0), maxPause))
+	return int64(min(float64(worked)*max(1/share-1, 0), float64(maxPause)))
 }
 
 // JobLimit returns the highest share of a job on a node with a quota of so many CPUs, or 0 for none.
@@ -74,10 +75,10 @@ const TurnLines = 520
 
 const (
 	maxTurns   = 4 // turns that may run at once beside an application
-	quietAfter = 2e9
+	quietAfter = int64(2 * time.Second)
 
 	// maxTurnWait is well below the time after which the command-line tools give a request up.
-	maxTurnWait = 4e9
+	maxTurnWait = int64(4 * time.Second)
 )
 
 // Turns is a gateway's queue of bulk requests, which share one Duty; above 1, it lets several run at once. Without an

@@ -1,14 +1,16 @@
 package admit
 
-// ReleaseEvery is the interval, in ns, at which to call Release while any request's rejection is being delayed.
-const ReleaseEvery = 10e6
+import "time"
+
+// ReleaseEvery is the interval at which to call Release while any request's rejection is being delayed.
+const ReleaseEvery = 10 * time.Millisecond
 
 const (
 	// impatientWithin is how soon after a rejection a connection's next request counts as an immediate retry, in ns.
-	impatientWithin = 100e6
+	impatientWithin = int64(100 * time.Millisecond)
 
 	// The rate limit on immediate rejections: one per rejectionEvery ns, with bursts of up to rejectionBurst.
-	rejectionEvery = 5e6
+	rejectionEvery = int64(5 * time.Millisecond)
 	rejectionBurst = 200
 
 	// While at least crowd requests are held (their rejections delayed), every immediate retry is held too. Otherwise
@@ -20,9 +22,9 @@ const (
 	// Without spare capacity, held requests are released at a steady pace, because thousands of simultaneous rejections
 	// would make all other requests miss their deadlines.
 	// The pace depends on how long the oldest requests have been held. The three times are in ns.
-	minHold      = 1e9   // from this age, which equals Retry-After, each Release call frees minPerCall requests
-	overdueHold  = 3.5e9 // from this age, each call frees at least 1/overdueCalls of the held requests
-	maxHold      = 6e9   // from this age, a request is always released
+	minHold      = int64(time.Second)             // from this age, which equals Retry-After, each Release call frees minPerCall requests
+	overdueHold  = int64(3500 * time.Millisecond) // from this age, each call frees at least 1/overdueCalls of the held requests
+	maxHold      = int64(6 * time.Second)         // from this age, a request is always released
 	minPerCall   = 5
 	overdueCalls = 200
 
@@ -108,7 +110,7 @@ type Released struct {
 // Release removes and returns the held requests whose rejection should be sent now, oldest first.
 func Release(g Gate, now int64) (Gate, Released) {
 	h := &g.holds
-	h.rate += (h.sample.arrivals*(1e9/ReleaseEvery) - h.rate) / 8
+	h.rate += (h.sample.arrivals*int(time.Second/ReleaseEvery) - h.rate) / 8
 	r := Released{HasRoom: hasRoom(&g)}
 	h.sample = loadSample{}
 

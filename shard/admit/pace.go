@@ -1,16 +1,18 @@
 package admit
 
+import "time"
+
 const (
 	// A response that takes longer than slowResponse lengthens the interval by paceStep, and a faster one shortens it.
-	slowResponse = 40e6
-	paceStep     = 50e6
-	maxInterval  = 150e6 // leaves an attempt 100 ms of the latency budget
-	minInterval  = 10e6
+	slowResponse = int64(40 * time.Millisecond)
+	paceStep     = int64(50 * time.Millisecond)
+	maxInterval  = int64(150 * time.Millisecond) // leaves an attempt 100 ms of the latency budget
+	minInterval  = int64(10 * time.Millisecond)
 
 	// Pacing ends this long after the last refusal or very slow response, because a slow disk or network also makes
 	// responses slow.
-	verySlowResponse = 100e6
-	paceFor          = 10e9
+	verySlowResponse = int64(100 * time.Millisecond)
+	paceFor          = int64(10 * time.Second)
 )
 
 // Pace spaces out a direct client's requests to a node that has refused one as overdue. The requests then leave

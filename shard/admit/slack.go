@@ -1,15 +1,17 @@
 package admit
 
+import "time"
+
 // The constants of a Slack. Times are in ns.
 const (
-	idleDelay    = 10e6 // the longest delay that occurs on a quiet machine
+	idleDelay    = int64(10 * time.Millisecond) // the longest delay that occurs on a quiet machine
 	delayWeight  = 4
 	decayDivisor = 10 // slack falls by a tenth of the time that passes
-	maxSlack     = 1e9
+	maxSlack     = int64(time.Second)
 
 	// oneFault is the most that a delay counts. So much yields no slack yet, because after a single pause on a quiet
 	// machine, the next fault must be found as fast.
-	oneFault = 200e6
+	oneFault = int64(200 * time.Millisecond)
 )
 
 // Slack is the time that a gateway adds to the timeouts of a connection while delays keep occurring. Those timeouts

@@ -6,9 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"tandem/shard"
 )
+
+const ms = int64(time.Millisecond)
 
 func sampleToken() Token {
 	t := NewToken([16]byte{1, 2}, 24, Partition{Index: 1, Of: 6})

@@ -2,29 +2,28 @@ package feed
 
 import (
 	"slices"
+	"time"
 
 	"tandem/shard"
 )
 
 // Durations, in ns. A round is one query for new writes to every shard of the feed.
 const (
-	ms = int64(1e6)
+	busyPause = int64(5 * time.Millisecond)   // pause after a round that delivered all new writes, so that more can accumulate
+	minPause  = int64(10 * time.Millisecond)  // pause after the first round that found no writes
+	maxPause  = int64(100 * time.Millisecond) // the pause doubles with each further empty round, up to this
 
-	busyPause = 5 * ms   // pause after a round that delivered all new writes, so that more can accumulate
-	minPause  = 10 * ms  // pause after the first round that found no writes
-	maxPause  = 100 * ms // the pause doubles with each further empty round, up to this
-
-	roundEvery      = 20 * ms   // how long the copy may read pages before the next round is due
-	checkpointEvery = 500 * ms  // a round ends with a checkpoint if the last one is this old
-	avoidFor        = 1000 * ms // how long rounds avoid a replica that failed a query which the other one served
+	roundEvery      = int64(20 * time.Millisecond)  // how long the copy may read pages before the next round is due
+	checkpointEvery = int64(500 * time.Millisecond) // a round ends with a checkpoint if the last one is this old
+	avoidFor        = int64(time.Second)            // how long rounds avoid a replica that failed a query which the other one served
 
 	// gapGrace is how long a feed waits before it reports a gap that one replica has found while the other is
 	// unavailable. The other replica may still have the missing writes.
-	gapGrace = 2000 * ms
+	gapGrace = int64(2 * time.Second)
 
 	// giveUpAfter is how long a shard may be unavailable before the feed ends with Unavailable. It applies only to a
 	// feed without Options.Follow, and to one that still needs its starting positions.
-	giveUpAfter = 3000 * ms
+	giveUpAfter = int64(3 * time.Second)
 )
 
 const (

@@ -5,6 +5,7 @@ package healing
 
 import (
 	"slices"
+	"time"
 
 	"tandem/shard"
 	"tandem/shard/views"
@@ -167,6 +168,12 @@ type Timing struct {
 
 // TimingOf returns the timing for a value of --heal-after.
 func TimingOf(after int64) Timing {
-	return Timing{After: after, Alone: 120e9, Pressed: 5e9, Back: min(after, 600e9), Stall: min(after, 60e9),
-		Brief: min(after/2, 5e9)}
+	return Timing{
+		After:   after,
+		Alone:   int64(2 * time.Minute),
+		Pressed: int64(5 * time.Second),
+		Back:    min(after, int64(10*time.Minute)),
+		Stall:   min(after, int64(time.Minute)),
+		Brief:   min(after/2, int64(5*time.Second)),
+	}
 }

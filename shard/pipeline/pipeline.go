@@ -1,12 +1,14 @@
 package pipeline
 
+import "time"
+
 // MaxWrites is the max number of writes in flight.
 const MaxWrites = 4
 
 const (
 	// interval is the average time between two writes, in ns, below which they stop overlapping. It keeps the WAL within
 	// half of the 3,000 writes a second that common cloud volumes allow.
-	interval = 700 * 1000
+	interval = int64(700 * time.Microsecond)
 
 	// burst is how far, in ns, the writes may run ahead of that pace.
 	burst = 2 * MaxWrites * interval

@@ -2,6 +2,7 @@ package unique
 
 import (
 	"slices"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -10,7 +11,7 @@ import (
 
 // The pauses of writers that race for a value, in ns. Each has up to as much again as jitter.
 const (
-	firstPause = 1000 * 1000 // after a setback; it doubles with each further one
+	firstPause = int64(time.Millisecond) // after a setback; it doubles with each further one
 	maxPause   = 16 * firstPause
 	maxTook    = 25 * firstPause // the longest request that a pause allows for
 )
@@ -91,7 +92,7 @@ func pauseBefore(before, job *Job, outdated bool) int64 {
 
 	var pause int64
 	if setBack {
-		pause = min(int64(firstPause)<<min(before.setbacks, 8), maxPause)
+		pause = min(firstPause<<min(before.setbacks, 8), maxPause)
 	}
 	if job.goal == writing && yields && !outdated {
 		pause = max(pause, job.slowest)
