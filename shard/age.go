@@ -40,7 +40,7 @@ type LogTail struct {
 const (
 	// maxAgeStep limits what one call of GrowOlder counts, in ns. The boot-time clock takes the length of a suspension
 	// from the hardware's wall clock.
-	maxAgeStep = 60e9
+	maxAgeStep = 1 * minute
 
 	// markPrecision limits the number of marks: an event's age is known to one part in so many.
 	markPrecision = 32
@@ -115,7 +115,7 @@ func ExpiryOf(a Ages, shard int, r Retention) (x Expiry) {
 	}
 
 	first := log.Marks[0]
-	x.Inherited, x.Before = first.Position, ExpiredBefore(r, log.Date+(a.Run-first.Run)/1e6)
+	x.Inherited, x.Before = first.Position, ExpiredBefore(r, log.Date+(a.Run-first.Run)/millisecond)
 
 	for _, mark := range slices.Backward(log.Marks) {
 		if a.Run-mark.Run >= r.For {

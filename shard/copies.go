@@ -98,7 +98,7 @@ func OneReplicaAt(c OneReplica, now int64) OneReplica {
 	elapsed := now - c.at
 	c.at = now
 	c.Observed += elapsed
-	c.Led += float64(c.led) * float64(elapsed) / 1e9
+	c.Led += float64(c.led) * float64(elapsed) / second
 	if c.any {
 		c.Any += elapsed
 	}

@@ -25,7 +25,7 @@ type DiskHealth struct {
 // Intervals of the disk check, in ns.
 const (
 	// DiskLookEvery is the time between two checks.
-	DiskLookEvery = 5 * 1000 * 1000
+	DiskLookEvery = 5 * millisecond
 
 	// maxCheckGap is the max time that one check adds to an operation's duration. A longer gap between two checks means
 	// that this process was paused, which is not the disk's fault.
@@ -33,9 +33,9 @@ const (
 
 	// A disk that was slow once counts as healthy again after minTrustAfter. That delay doubles whenever the disk is
 	// slow again, up to maxTrustAfter. It returns to minTrustAfter once no operation has been slow for forgetSlowAfter.
-	minTrustAfter   = 60 * 1000 * 1000
+	minTrustAfter   = 60 * millisecond
 	maxTrustAfter   = 16 * minTrustAfter
-	forgetSlowAfter = 5 * 1000 * 1000 * 1000
+	forgetSlowAfter = 5 * second
 )
 
 // timeOperation updates how long the operation in flight has taken. began is when it started, or 0 if there is none.
@@ -115,8 +115,8 @@ func BlockingSince(turns []DiskTurn) int64 {
 
 // Intervals of the write latency check, in ns.
 const (
-	comparisonTakes = 50 * 1000 * 1000  // a stall is reported this long before SlowAfter, to compare disks
-	outrunFor       = 50 * 1000 * 1000  // how long a neighbour's report that its disk is faster stays valid
+	comparisonTakes = 50 * millisecond  // a stall is reported this long before SlowAfter, to compare disks
+	outrunFor       = 50 * millisecond  // how long a neighbour's report that its disk is faster stays valid
 	nextWriteWithin = 2 * DiskLookEvery // max gap after a slow write for the next to count as queued behind it
 )
 
@@ -166,7 +166,7 @@ type ReadPool struct {
 const (
 	// ReadWithin is the max time in ns that a get may wait for its disk read to begin. It is a little shorter than the
 	// gateway's timeout for one attempt.
-	ReadWithin = 45 * 1000 * 1000
+	ReadWithin = 45 * millisecond
 
 	readAverageOver = 8 // the latest read has a weight of 1/readAverageOver in ReadPool.Takes
 	maxQueuedReads  = 1 << 12

@@ -64,7 +64,7 @@ func Copies(count ...bool) (n int) {
 // spares such copies, and PurgeDue leaves this much of the limit after its start.
 func AsideFor(purgeWithin int64) int64 {
 	if purgeWithin == 0 {
-		return 24 * 3600e9
+		return 24 * hour
 	}
 
 	return purgeWithin / 8

@@ -1,7 +1,6 @@
 package shard
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -98,18 +97,10 @@ func Predates(g, other *Greeting) bool {
 // Fits checks whether this process may work with a peer, given its own greeting (mine) and the peer's (theirs).
 // expected is the configured name of the node that this process dialled, or "" if it accepted the connection. On a
 // mismatch, text describes both sides.
-//
-// Incarnations are compared only if both sides know theirs. Between two nodes, each one's grace period must outlast the
-// other's lease (rule R25).
 func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
-	const graceTooShort = "%s has a --grace of %g ms, but needs at least the --lease of %g ms of %s plus 10%% " +
-		"for clock drift"
-	const leftOut = "the cluster has gone on without the store of %s, which never serves again"
-
-	ms := func(ns int64) float64 { return float64(ns) / 1e6 }
-	bothNodes := mine.Role == RoleNode && theirs.Role == RoleNode
-	joins := bothNodes && theirs.Ring == JoiningRing
-	bothFounded := mine.Incarnation != [16]byte{} && theirs.Incarnation != [16]byte{}
+	h := handshake{mine: &mine, theirs: &theirs, names: mine.Names}
+	h.bothNodes = mine.Role == RoleNode && theirs.Role == RoleNode
+	h.joins = h.bothNodes && theirs.Ring == JoiningRing
 
 	// Use the newer of the two rosters, because a process that was down may not know the nodes that were added
 	// meanwhile. Revisions from before a recovery say nothing.
@@ -117,11 +108,38 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	if theirs.Roster.Revision > roster.Revision && !Predates(&theirs, &mine) {
 		roster = theirs.Roster
 	}
-	resized := roster.Revision > 0
-	names := mine.Names
-	if resized {
-		names = NamesOf(roster.Slots)
+	if roster.Revision > 0 {
+		h.resized = true
+		h.names = NamesOf(roster.Slots)
 	}
+
+	// The settings come before the peer's name, so that a misconfigured node does not pass for one that only waits to
+	// be added.
+	if in, text := clusterMisfit(&mine, &theirs); in != "" {
+		return in, text
+	}
+	if in, text := settingsMisfit(h); in != "" {
+		return in, text
+	}
+
+	return peerMisfit(h, expected)
+}
+
+// handshake is two greetings, and what follows from them.
+type handshake struct {
+	mine, theirs *Greeting
+	bothNodes    bool
+	joins        bool     // both are nodes, and the peer was started with --join
+	resized      bool     // an operator has changed the cluster's nodes since it was founded
+	names        []string // the cluster's nodes
+}
+
+// clusterMisfit checks that two processes have a protocol version in common, and belong to the same cluster as it is
+// now. Incarnations are compared only if both sides know theirs.
+func clusterMisfit(mine, theirs *Greeting) (Misfit, string) {
+	const leftOut = "the cluster has gone on without the store of %s, which never serves again"
+
+	bothFounded := mine.Incarnation != [16]byte{} && theirs.Incarnation != [16]byte{}
 
 	switch {
 	case mine.Most < theirs.Least || theirs.Most < mine.Least:
@@ -133,43 +151,69 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 			mine.Name, mine.Cluster, theirs.Name, theirs.Cluster)
 
 	case bothFounded && mine.Incarnation != theirs.Incarnation:
-		return OtherIncarnation, fmt.Sprintf("%s belongs to cluster %q with incarnation %s, but %s belongs to another cluster of that name, with incarnation %s",
+		return OtherIncarnation, fmt.Sprintf("%s belongs to cluster %q with incarnation %s, "+
+			"but %s belongs to another cluster of that name, with incarnation %s",
 			mine.Name, mine.Cluster, uuid.UUID(mine.Incarnation), theirs.Name, uuid.UUID(theirs.Incarnation))
 
-	case theirs.Role == RoleNode && Predates(&theirs, &mine):
+	case theirs.Role == RoleNode && Predates(theirs, mine):
 		return OtherStore, fmt.Sprintf(leftOut, theirs.Name)
 
 	// A peer that was rejected with OtherStore would conclude that its own store is out.
-	case mine.LeftOut, mine.Role == RoleNode && Predates(&mine, &theirs):
+	case mine.LeftOut, mine.Role == RoleNode && Predates(mine, theirs):
 		return OtherName, fmt.Sprintf(leftOut, mine.Name)
 
 	// A later node may have the same name. A peer that still has the old address must fail here, so that it tries the
 	// address in the roster.
 	case mine.Drained:
 		return OtherName, fmt.Sprintf("this process of %s has been drained and has left the cluster; stop it", mine.Name)
+	}
 
-	case resized && theirs.Most < ResizesSince:
-		return OtherVersion, fmt.Sprintf("the cluster's nodes have changed, which needs protocol version %d, but %s supports %d to %d; upgrade it",
-			ResizesSince, theirs.Name, theirs.Least, theirs.Most)
+	return "", ""
+}
 
-	case !resized && joins && slices.Contains(names, theirs.Name):
+// settingsMisfit checks that both sides agree on the nodes and the shards. Between two nodes, each one's grace period
+// must also outlast the other's lease (rule R25).
+func settingsMisfit(h handshake) (Misfit, string) {
+	const graceTooShort = "%s has a --grace of %g ms, but needs at least the --lease of %g ms of %s plus 10%% " +
+		"for clock drift"
+
+	mine, theirs := h.mine, h.theirs
+	ms := func(ns int64) float64 { return float64(ns) / millisecond }
+
+	switch {
+	case h.resized && theirs.Most < ResizesSince:
+		return OtherVersion, fmt.Sprintf("the cluster's nodes have changed, which needs protocol version %d, "+
+			"but %s supports %d to %d; upgrade it", ResizesSince, theirs.Name, theirs.Least, theirs.Most)
+
+	case !h.resized && h.joins && slices.Contains(h.names, theirs.Name):
 		return OtherRing, fmt.Sprintf("%s is one of the cluster's original nodes (%s), which have never changed; "+
-			"start it with --nodes instead of --join",
-			theirs.Name, strings.Join(names, ","))
+			"start it with --nodes instead of --join", theirs.Name, strings.Join(h.names, ","))
 
-	case !resized && !joins && mine.Ring != theirs.Ring:
-		return OtherRing, fmt.Sprintf("%s has the nodes %s in this order (hash %x), but %s has other nodes or another order (hash %x)",
+	case !h.resized && !h.joins && mine.Ring != theirs.Ring:
+		return OtherRing, fmt.Sprintf("%s has the nodes %s in this order (hash %x), "+
+			"but %s has other nodes or another order (hash %x)",
 			mine.Name, strings.Join(mine.Names, ","), mine.Ring, theirs.Name, theirs.Ring)
 
 	case mine.Shards != theirs.Shards:
 		return OtherShards, fmt.Sprintf("%s has %d shards, but %s has %d", mine.Name, mine.Shards, theirs.Name, theirs.Shards)
 
-	case bothNodes && !Covers(mine.Grace, theirs.Lease):
+	case h.bothNodes && !Covers(mine.Grace, theirs.Lease):
 		return OtherLease, fmt.Sprintf(graceTooShort, mine.Name, ms(mine.Grace), ms(theirs.Lease), theirs.Name)
 
-	case bothNodes && !Covers(theirs.Grace, mine.Lease):
+	case h.bothNodes && !Covers(theirs.Grace, mine.Lease):
 		return OtherLease, fmt.Sprintf(graceTooShort, theirs.Name, ms(theirs.Grace), ms(mine.Lease), mine.Name)
+	}
 
+	return "", ""
+}
+
+// peerMisfit checks that the peer has a known role, and is the node that was dialled, if any. Between two nodes, it
+// must also be a current member.
+func peerMisfit(h handshake, expected string) (Misfit, string) {
+	mine, theirs := h.mine, h.theirs
+	listed := slices.Contains(h.names, theirs.Name)
+
+	switch {
 	case theirs.Role != RoleNode && theirs.Role != RoleGateway && theirs.Role != RoleClient:
 		return OtherName, fmt.Sprintf("expected the role %s, %s or %s, found %q", RoleGateway, RoleClient, RoleNode,
 			theirs.Role)
@@ -178,90 +222,29 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 		return OtherName, fmt.Sprintf("expected the node %s at that address, found the %s %s",
 			expected, theirs.Role, theirs.Name)
 
-	case bothNodes && theirs.Name == mine.Name:
+	case !h.bothNodes:
+		return "", ""
+
+	case theirs.Name == mine.Name:
 		return OtherName, fmt.Sprintf("two processes are both named node %s, or the node has dialled itself", mine.Name)
 
-	case bothNodes && slices.Contains(mine.Replaced, theirs.Member):
-		return OtherStore, fmt.Sprintf("%s of store %x of %s, which no longer serves: keep its data directory, and do as \"tandem status\" advises",
-			StoreReplaced, StoreOf(theirs.Member), theirs.Name)
+	case slices.Contains(mine.Replaced, theirs.Member):
+		return OtherStore, fmt.Sprintf("%s of store %x of %s, which no longer serves: keep its data directory, "+
+			`and do as "tandem status" advises`, StoreReplaced, StoreOf(theirs.Member), theirs.Name)
 
-	// This follows the checks of the settings, so that a misconfigured node does not pass for one that only waits.
-	case (resized || joins) && bothNodes && !slices.Contains(names, theirs.Name):
+	case !listed && (h.resized || h.joins):
 		cause := awaitsAdd
 		if theirs.Incarnation != [16]byte{} {
 			cause = `it was drained, or "tandem nodes add" has not added it yet`
 		}
 
 		return OtherName, fmt.Sprintf("%s is not one of the cluster's nodes (%s): %s", theirs.Name,
-			strings.Join(names, ","), cause)
+			strings.Join(h.names, ","), cause)
 
-	case bothNodes && !slices.Contains(names, theirs.Name):
+	case !listed:
 		return OtherName, fmt.Sprintf("%s is configured with the nodes %s, and %s is not one of them",
 			mine.Name, strings.Join(mine.Names, ","), theirs.Name)
 	}
 
 	return "", ""
-}
-
-// RoleDebug is the role in the certificate of a person who uses a node's text commands. It never occurs in a handshake.
-const RoleDebug = "debug"
-
-// identityScheme begins the URI that identifies the owner of a certificate.
-const identityScheme = "tandem://"
-
-// ErrIdentity means that a certificate has no valid identity URI.
-var ErrIdentity = errors.New("no identity")
-
-// Identity is the owner of a certificate, given by a URI among its alternative names: tandem://CLUSTER/ROLE/NAME.
-type Identity struct {
-	Cluster string
-	Role    string // RoleNode, RoleGateway, RoleClient or RoleDebug
-	Name    string
-}
-
-func (i Identity) String() string { return identityScheme + i.Cluster + "/" + i.Role + "/" + i.Name }
-
-// ReadIdentity finds the identity among the URIs of a certificate, ignoring other schemes. It returns ErrIdentity
-// unless there is exactly one, and that one is well formed.
-func ReadIdentity(uris []string) (Identity, error) {
-	isOther := func(uri string) bool { return !strings.HasPrefix(uri, identityScheme) }
-	ours := slices.DeleteFunc(slices.Clone(uris), isOther)
-	if len(ours) != 1 {
-		return Identity{}, fmt.Errorf("%w: expected one URI %sCLUSTER/ROLE/NAME in the certificate, found %q", ErrIdentity,
-			identityScheme, ours)
-	}
-
-	parts := strings.Split(strings.TrimPrefix(ours[0], identityScheme), "/")
-	if len(parts) != 3 || slices.Contains(parts, "") {
-		return Identity{}, fmt.Errorf("%w: expected %sCLUSTER/ROLE/NAME, found %q", ErrIdentity, identityScheme, ours[0])
-	}
-
-	id := Identity{Cluster: parts[0], Role: parts[1], Name: parts[2]}
-	if !slices.Contains([]string{RoleNode, RoleGateway, RoleClient, RoleDebug}, id.Role) {
-		return Identity{}, fmt.Errorf("%w: expected the role %s, %s, %s or %s, found %q", ErrIdentity, RoleNode,
-			RoleGateway, RoleClient, RoleDebug, ours[0])
-	}
-
-	return id, nil
-}
-
-// Unentitled returns why the owner of a certificate may not act in a cluster, or "" if it may. role is the role that
-// the owner claims in its handshake, or RoleDebug for text commands. name matters only for RoleNode: it is the node
-// that the owner claims to be, or the node that was dialled.
-//
-// A gateway or a client may read and write users. A node may also replicate, but only under its own name. Text commands
-// are for people, and for a node's own health check.
-func Unentitled(owner Identity, cluster, role, name string) string {
-	switch {
-	case owner.Cluster != cluster:
-		return fmt.Sprintf("certificate %s is for cluster %q, but this is cluster %q", owner, owner.Cluster, cluster)
-	case role == RoleDebug && owner.Role == RoleNode:
-		return ""
-	case owner.Role != role:
-		return fmt.Sprintf("certificate %s is for the role %s, not %s", owner, owner.Role, role)
-	case role == RoleNode && owner.Name != name:
-		return fmt.Sprintf("certificate %s is for node %s, not %s", owner, owner.Name, name)
-	}
-
-	return ""
 }

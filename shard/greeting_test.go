@@ -2,7 +2,6 @@ package shard
 
 import (
 	"encoding/hex"
-	"errors"
 	"strings"
 	"testing"
 )
@@ -13,7 +12,7 @@ func atGreeting(role, name string) Greeting {
 		Names: []string{"a", "b", "c"}, Shards: 24}
 	g.Ring = RingHash(g.Names)
 	if role == RoleNode {
-		g.Lease, g.Grace = 100e6, 120e6
+		g.Lease, g.Grace = 100*millisecond, 120*millisecond
 	}
 	return g
 }
@@ -24,7 +23,7 @@ func TestHandshakeMismatches(t *testing.T) {
 		return func(g Greeting) Greeting { g.Names, g.Ring = names, RingHash(names); return g }
 	}
 	times := func(lease, grace int64) func(g Greeting) Greeting {
-		return func(g Greeting) Greeting { g.Lease, g.Grace = lease*1e6, grace*1e6; return g }
+		return func(g Greeting) Greeting { g.Lease, g.Grace = lease*millisecond, grace*millisecond; return g }
 	}
 	for _, c := range []struct {
 		what   string
@@ -72,8 +71,11 @@ func TestHandshakeMismatches(t *testing.T) {
 		mine, theirs := atGreeting(RoleNode, "a"), c.theirs(atGreeting(c.role, "b"))
 		in, text := Fits(mine, theirs, "")
 		back, backText := Fits(theirs, mine, "")
-		if in != c.in || (text == "") != (in == "") {
+		if in != c.in {
 			t.Errorf("%s: got mismatch %q (%s), want %q", c.what, in, text, c.in)
+		}
+		if (text == "") != (in == "") {
+			t.Errorf("%s: got mismatch %q with the text %q, want both or neither", c.what, in, text)
 		}
 		if c.in != OtherName && back != c.in {
 			t.Errorf("%s, on the other side: got mismatch %q (%s), want %q", c.what, back, backText, c.in)
@@ -92,9 +94,12 @@ func TestDialledProcessMustBeTheConfiguredNode(t *testing.T) {
 		if in, text := Fits(mine, atGreeting(RoleNode, "b"), "b"); in != "" {
 			t.Errorf("the configured node: got mismatch %q (%s), want none", in, text)
 		}
-		if in, text := Fits(mine, atGreeting(RoleNode, "c"), "b"); in != OtherName ||
-			!strings.Contains(text, "expected the node b at that address, found the node c") {
-			t.Errorf("another node: got mismatch %q (%s), want OtherName with both names", in, text)
+		in, text := Fits(mine, atGreeting(RoleNode, "c"), "b")
+		if in != OtherName {
+			t.Errorf("another node: got mismatch %q, want OtherName", in)
+		}
+		if want := "expected the node b at that address, found the node c"; !strings.Contains(text, want) {
+			t.Errorf("another node: got the text %q, want %q", text, want)
 		}
 		if in, _ := Fits(mine, atGreeting(RoleGateway, "b"), "b"); in != OtherName {
 			t.Errorf("a gateway: got mismatch %q, want OtherName", in)
@@ -229,64 +234,13 @@ func TestOnlyANewNodeThatFitsAwaitsAdd(t *testing.T) {
 			theirs.Ring, theirs.Incarnation = JoiningRing, [16]byte{}
 			c.change(&theirs)
 
-			if in, text := Fits(mine, theirs, ""); in == "" || AwaitsAdd(text) != c.want {
-				t.Errorf("%s, roster %d: got %q, want a rejection with AwaitsAdd %v", what, roster.Revision, text, c.want)
+			in, text := Fits(mine, theirs, "")
+			if in == "" {
+				t.Errorf("%s, roster %d: the node fits, want a rejection", what, roster.Revision)
 			}
-		}
-	}
-}
-
-// TestRolesAllowedByCertificate checks the table in SECURITY.md of the roles that each certificate allows.
-func TestRolesAllowedByCertificate(t *testing.T) {
-	node, gateway, debug := Identity{"c", RoleNode, "db-1"}, Identity{"c", RoleGateway, "gw"}, Identity{"c", RoleDebug, "ada"}
-	for _, c := range []struct {
-		who        Identity
-		role, name string
-		want       string // substring of the reason; "" if the role is allowed
-	}{
-		{node, RoleNode, "db-1", ""},
-		{node, RoleNode, "db-2", "for node db-1, not db-2"},
-		{node, RoleGateway, "db-1", "for the role node"},
-		{node, RoleDebug, "", ""},
-		{gateway, RoleGateway, "any", ""},
-		{gateway, RoleNode, "gw", "for the role gateway"},
-		{gateway, RoleDebug, "", "for the role gateway"},
-		{debug, RoleDebug, "", ""},
-		{debug, RoleGateway, "ada", "for the role debug"},
-		{debug, RoleNode, "ada", "for the role debug"},
-		{Identity{"d", RoleNode, "db-1"}, RoleNode, "db-1", `cluster "d"`},
-		{Identity{"d", RoleGateway, "gw"}, RoleGateway, "gw", `cluster "d"`},
-		{Identity{"d", RoleDebug, "ada"}, RoleDebug, "", `cluster "d"`},
-		{Identity{}, RoleGateway, "", `cluster ""`},
-	} {
-		got := Unentitled(c.who, "c", c.role, c.name)
-		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
-			t.Errorf("%v as %s %s: got %q, want %q", c.who, c.role, c.name, got, c.want)
-		}
-	}
-}
-
-func TestIdentitiesAreRead(t *testing.T) {
-	for _, c := range []struct {
-		uris []string
-		want Identity
-	}{
-		{[]string{"tandem://c/node/db-0"}, Identity{"c", RoleNode, "db-0"}},
-		{[]string{"spiffe://x/y", "tandem://c/debug/ada"}, Identity{"c", RoleDebug, "ada"}},
-		{nil, Identity{}},
-		{[]string{"tandem://c/node/a", "tandem://c/gateway/b"}, Identity{}},
-		{[]string{"tandem://c/node"}, Identity{}},
-		{[]string{"tandem://c/node/"}, Identity{}},
-		{[]string{"tandem:///node/a"}, Identity{}},
-		{[]string{"tandem://c/node/a/b"}, Identity{}},
-		{[]string{"tandem://c/admin/a"}, Identity{}},
-	} {
-		got, err := ReadIdentity(c.uris)
-		if got != c.want || errors.Is(err, ErrIdentity) != (c.want == Identity{}) {
-			t.Errorf("%q: got %v, error %v; want %v", c.uris, got, err, c.want)
-		}
-		if err == nil && got.String() != c.uris[len(c.uris)-1] {
-			t.Errorf("%v does not format as the URI that it was read from", got)
+			if got := AwaitsAdd(text); got != c.want {
+				t.Errorf("%s, roster %d: AwaitsAdd(%q) is %t, want %t", what, roster.Revision, text, got, c.want)
+			}
 		}
 	}
 }

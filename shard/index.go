@@ -68,11 +68,7 @@ func EmailHash(email string) uint32 {
 
 	var space [128]byte
 	lower := append(space[:0], email...)
-	for i, c := range lower {
-		if c-'A' < 26 {
-			lower[i] = c | 0x20
-		}
-	}
+	lowerASCII(lower)
 
 	return max(uint32(xxhash.Sum64(lower)), 1)
 }

@@ -2,13 +2,13 @@ package shard
 
 const (
 	// OverlapEvery is the time between two calls of JudgeOverlap, in ns.
-	OverlapEvery = 100 * 1000 * 1000
+	OverlapEvery = 100 * millisecond
 
 	overlapFor = 10 * OverlapEvery // how long reads count as waiting after the last sign of it
 
-	waitedFrom = 300 * 1000 // ns; a read from the kernel's page cache takes a tenth of that
-	fewWaits   = 8          // so many reads of a period, and one in so many, may just have been preempted
-	fewBytes   = 256 << 10  // a file system reads about that much for its own needs
+	waitedFrom = 300 * microsecond // a read from the kernel's page cache takes a tenth of that
+	fewWaits   = 8                 // so many reads of a period, and one in so many, may just have been preempted
+	fewBytes   = 256 << 10         // a file system reads about that much for its own needs
 )
 
 // Overlap tracks whether a node's reads wait for the disk, and so gain from running side by side.

@@ -9,7 +9,7 @@ import (
 const MaxPrivate = 32
 
 // PrivateLease is for how many nanoseconds after a ping its pong vouches for a gateway's list of private attributes.
-const PrivateLease = 500_000_000
+const PrivateLease = 500 * millisecond
 
 // Private lists the top-level attributes that a client gets only on request. The value is immutable.
 //

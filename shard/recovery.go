@@ -78,80 +78,48 @@ type LogVerdict struct {
 func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
 	all := append(slices.Clone(held), RaftShard)
 
-	// What is known about the latest run of the process on this store.
-	var last BatchHead          // the run's last readable batch
-	fromFirst := false          // the WAL still has the run's first batch, so all totals start from 0
-	totals := map[int]uint64{}  // by shard: the last PartCount.Total seen
-	lost := map[int]bool{}      // shards that have certainly lost parts
-	uncertain := map[int]bool{} // shards for which no header has had a count since the last lost batch
-
-	// What was found since the last readable batch.
-	var bad, garbled, begun, begunAfterBad bool
+	run := newLogRun(BatchHead{})
+	var gap logGap
 
 	for i := range pieces {
-		p := &pieces[i]
-
-		switch p.Kind {
-		case BadPlace, CutPlace:
-			bad = true
-			garbled = garbled || p.Kind == BadPlace
-			continue
+		switch p := &pieces[i]; p.Kind {
+		case BadPlace:
+			gap.unreadable = true
+			gap.garbled = true
+		case CutPlace:
+			gap.unreadable = true
 		case BegunBatch:
-			begun = true
-			begunAfterBad = begunAfterBad || bad
-			continue
-		}
-
-		// At start-up, a process moves the previous run's writes out of the WAL before it adds any, so batches of
-		// earlier runs do not matter.
-		if p.Head.Start != last.Start {
-			clear(totals)
-			clear(lost)
-			clear(uncertain)
-			last = BatchHead{Start: p.Head.Start, Number: p.Head.Number - 1}
-
-			fromFirst = last.Number == 0
-			if fromFirst {
-				bad = false
-				begun = false
-			}
-		}
-
-		if bad || begun || p.Head.Number != last.Number+1 {
-			for _, s := range all {
-				uncertain[s] = true
-			}
-		}
-
-		for _, c := range p.Head.Counts {
-			complete := !uncertain[c.Shard]
-			if before, counted := totals[c.Shard]; counted || fromFirst {
-				complete = before+c.Held == c.Total
-			}
-			if !complete || p.Kind == PassedBatch && c.Held > 0 {
-				lost[c.Shard] = true
+			gap.begun = true
+			gap.begunAfterUnreadable = gap.begunAfterUnreadable || gap.unreadable
+		default:
+			// At start-up, a process moves the previous run's writes out of the WAL before it adds any. So batches of
+			// earlier runs do not matter, and neither does a gap before a run's first batch.
+			if p.Head.Start != run.last.Start {
+				run = newLogRun(BatchHead{Start: p.Head.Start, Number: p.Head.Number - 1})
+				if p.Head.Number == 1 {
+					run.fromFirst = true
+					gap = logGap{}
+				}
 			}
 
-			totals[c.Shard] = c.Total
-			delete(uncertain, c.Shard)
+			if gap.unreadable || gap.begun || p.Head.Number != run.last.Number+1 {
+				for _, s := range all {
+					run.uncertain[s] = true
+				}
+			}
+			addBatch(&run, p)
+			gap = logGap{}
 		}
-
-		last = p.Head
-		bad = false
-		garbled = false
-		begun = false
-		begunAfterBad = false
 	}
 
-	synced := known.Synced
-	beforeSynced := last.Start < synced.Start || last.Start == synced.Start && last.Number < synced.Number
-	endsEarly := synced.Number > 0 && beforeSynced
-	corruptTail := garbled && known.SameBoot
+	// The gap that remains is the WAL's tail. If that is more than a torn write, any shard may have lost writes in it.
+	endsEarly := known.Synced.Number > 0 && isEarlierBatch(run.last, known.Synced)
+	corruptTail := gap.begunAfterUnreadable || (gap.garbled && known.SameBoot)
 	tailLost := endsEarly || corruptTail || known.Broken
 
 	var verdict LogVerdict
 	for _, s := range all {
-		if lost[s] || uncertain[s] || begunAfterBad || tailLost {
+		if run.lost[s] || run.uncertain[s] || tailLost {
 			verdict.Missing = append(verdict.Missing, s)
 		}
 	}
@@ -159,12 +127,58 @@ func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
 	switch {
 	case len(verdict.Missing) > 0:
 		verdict.End = DamagedEnd
-	case bad || begun:
+	case gap.unreadable || gap.begun:
 		verdict.End = TornEnd
-		verdict.Doubtful = garbled
+		verdict.Doubtful = gap.garbled
 	}
 
 	return verdict
+}
+
+// logGap is what recovery has found since the last readable batch.
+type logGap struct {
+	unreadable           bool // a BadPlace or a CutPlace
+	garbled              bool // a BadPlace
+	begun                bool // a BegunBatch
+	begunAfterUnreadable bool // a BegunBatch that follows unreadable bytes
+}
+
+// logRun is what the readable batches say about one run of the process on a store.
+type logRun struct {
+	last      BatchHead      // the latest readable batch
+	fromFirst bool           // the WAL still has the run's first batch, so all totals start from 0
+	totals    map[int]uint64 // by shard: the latest PartCount.Total
+	lost      map[int]bool   // shards that have certainly lost parts
+	uncertain map[int]bool   // shards for which no header has had a count since the last lost batch
+}
+
+// newLogRun returns a run of which no batch has been read. The first that can be read follows last.
+func newLogRun(last BatchHead) logRun {
+	return logRun{last: last, totals: map[int]uint64{}, lost: map[int]bool{}, uncertain: map[int]bool{}}
+}
+
+// addBatch adds a readable batch to a run. Each count in its header settles whether that shard has lost parts.
+func addBatch(run *logRun, p *LogPiece) {
+	for _, c := range p.Head.Counts {
+		complete := !run.uncertain[c.Shard]
+		if before, counted := run.totals[c.Shard]; counted || run.fromFirst {
+			complete = before+c.Held == c.Total
+		}
+		skipped := p.Kind == PassedBatch && c.Held > 0
+		if !complete || skipped {
+			run.lost[c.Shard] = true
+		}
+
+		run.totals[c.Shard] = c.Total
+		delete(run.uncertain, c.Shard)
+	}
+
+	run.last = p.Head
+}
+
+// isEarlierBatch reports whether batch a was written before batch b.
+func isEarlierBatch(a, b BatchHead) bool {
+	return a.Start < b.Start || (a.Start == b.Start && a.Number < b.Number)
 }
 
 // CountParts returns the header of the next batch. parts has the shard of each part in the batch, and held lists the

@@ -10,7 +10,7 @@ import (
 func logged(held []int, shards ...int) []LogPiece {
 	pieces, totals := []LogPiece{}, make([]uint64, RaftShard+1)
 	for i, s := range shards {
-		pieces = append(pieces, LogPiece{WholeBatch, CountParts(7, uint64(i+1), []int{s}, held, totals)})
+		pieces = append(pieces, LogPiece{Kind: WholeBatch, Head: CountParts(7, uint64(i+1), []int{s}, held, totals)})
 	}
 	return pieces
 }
@@ -23,6 +23,7 @@ func TestJudgeLog(t *testing.T) {
 	with := func(pieces []LogPiece, at int, in ...LogPiece) []LogPiece {
 		return slices.Concat(pieces[:at], in, pieces[at+1:])
 	}
+	damaged := func(missing ...int) LogVerdict { return LogVerdict{End: DamagedEnd, Missing: missing} }
 	six := log(0, 3, 0, 5, RaftShard, 0)
 	passed := slices.Clone(six)
 	passed[3].Kind = PassedBatch
@@ -39,19 +40,19 @@ func TestJudgeLog(t *testing.T) {
 		{"torn after its beginning", with(six, 5, begun, bad), LogKnown{}, LogVerdict{End: TornEnd, Doubtful: true}},
 		{"cut off by the end of its process", with(six, 5, begun, LogPiece{Kind: CutPlace}), LogKnown{SameBoot: true},
 			LogVerdict{End: TornEnd}},
-		{"garbled, though only the process ended", with(six, 5, bad), LogKnown{SameBoot: true}, LogVerdict{End: DamagedEnd, Missing: all}},
-		{"bad in the middle", with(six, 2, bad), LogKnown{}, LogVerdict{End: DamagedEnd, Missing: []int{0}}},
-		{"bad in the middle, Raft's", with(six, 4, begun, bad), LogKnown{}, LogVerdict{End: DamagedEnd, Missing: []int{RaftShard}}},
-		{"missing in the middle", slices.Delete(slices.Clone(six), 1, 3), LogKnown{}, LogVerdict{End: DamagedEnd, Missing: []int{0, 3}}},
-		{"skipped after corrupt bytes", with(passed, 2, bad), LogKnown{}, LogVerdict{End: DamagedEnd, Missing: []int{0, 5}}},
+		{"garbled, though only the process ended", with(six, 5, bad), LogKnown{SameBoot: true}, damaged(all...)},
+		{"bad in the middle", with(six, 2, bad), LogKnown{}, damaged(0)},
+		{"bad in the middle, Raft's", with(six, 4, begun, bad), LogKnown{}, damaged(RaftShard)},
+		{"missing in the middle", slices.Delete(slices.Clone(six), 1, 3), LogKnown{}, damaged(0, 3)},
+		{"skipped after corrupt bytes", with(passed, 2, bad), LogKnown{}, damaged(0, 5)},
 		{"another batch begins after corrupt bytes", slices.Concat(six[:3], []LogPiece{bad, begun, bad}), LogKnown{},
-			LogVerdict{End: DamagedEnd, Missing: all}},
-		{"bad at the beginning", with(six, 0, bad), LogKnown{}, LogVerdict{End: DamagedEnd, Missing: all}},
+			damaged(all...)},
+		{"bad at the beginning", with(six, 0, bad), LogKnown{}, damaged(all...)},
 		{"shorter than is known to be synced", six[:4], LogKnown{Synced: BatchHead{Start: 7, Number: 5}},
-			LogVerdict{End: DamagedEnd, Missing: all}},
+			damaged(all...)},
 		{"gone, though it is known to be synced", nil, LogKnown{Synced: BatchHead{Start: 7, Number: 1}},
-			LogVerdict{End: DamagedEnd, Missing: all}},
-		{"intact, but of another database", six, LogKnown{Broken: true}, LogVerdict{End: DamagedEnd, Missing: all}},
+			damaged(all...)},
+		{"intact, but of another database", six, LogKnown{Broken: true}, damaged(all...)},
 		{"known to be synced by an older start", six, LogKnown{Synced: BatchHead{Start: 6, Number: 99}}, LogVerdict{}},
 	}
 	for _, c := range cases {
@@ -66,7 +67,7 @@ func TestBatchesOfEarlierStartsAreIgnored(t *testing.T) {
 	held := []int{0, 3}
 	first := logged(held, 0, 3, 0)
 	first[1] = LogPiece{Kind: BadPlace}
-	later := []LogPiece{{WholeBatch, CountParts(8, 1, []int{3}, held, make([]uint64, RaftShard+1))}}
+	later := []LogPiece{{Kind: WholeBatch, Head: CountParts(8, 1, []int{3}, held, make([]uint64, RaftShard+1))}}
 	if v := JudgeLog(slices.Concat(first, later), held, LogKnown{}); v.End != CleanEnd {
 		t.Errorf("got %+v, want CleanEnd", v)
 	}
@@ -80,13 +81,16 @@ func TestManyShardsAreCountedInTurn(t *testing.T) {
 		held = append(held, s)
 	}
 	for i := range uint64(20) {
-		pieces = append(pieces, LogPiece{WholeBatch, CountParts(1, i+1, []int{int(i)}, held, totals)})
+		pieces = append(pieces, LogPiece{Kind: WholeBatch, Head: CountParts(1, i+1, []int{int(i)}, held, totals)})
 	}
 	for at := 1; at < len(pieces)-1; at++ {
 		v := JudgeLog(slices.Concat(pieces[:at], []LogPiece{{Kind: BadPlace}}, pieces[at+1:]), held, LogKnown{})
 		behind := len(pieces) - 1 - at
-		if !slices.Contains(v.Missing, at) || behind >= 6 && len(v.Missing) != 1 {
-			t.Errorf("batch %d is corrupt and %d follow it: got lost shards %v, want its shard, and only that once 6 follow", at, behind, v.Missing)
+		if !slices.Contains(v.Missing, at) {
+			t.Errorf("batch %d is corrupt: got the lost shards %v, want its shard among them", at, v.Missing)
+		}
+		if allCounted := behind >= 6; allCounted && len(v.Missing) != 1 {
+			t.Errorf("batch %d is corrupt and %d follow it: got the lost shards %v, want one", at, behind, v.Missing)
 		}
 	}
 }
@@ -106,8 +110,12 @@ func TestMarksSpeakOfOneCopy(t *testing.T) {
 
 func TestNextOpen(t *testing.T) {
 	for failed, want := range []struct{ lenient, ok bool }{{false, true}, {true, true}, {true, false}} {
-		if lenient, ok := NextOpen(failed); ok != want.ok || ok && lenient != want.lenient {
-			t.Errorf("after %d failures: got lenient %v, ok %v; want %+v", failed, lenient, ok, want)
+		lenient, ok := NextOpen(failed)
+		if ok != want.ok {
+			t.Errorf("after %d failures: got ok %t, want %t", failed, ok, want.ok)
+		}
+		if ok && lenient != want.lenient {
+			t.Errorf("after %d failures: got lenient %t, want %t", failed, lenient, want.lenient)
 		}
 	}
 }

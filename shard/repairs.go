@@ -13,7 +13,7 @@ const (
 	PieceLeast = 4 << 10
 
 	// QueueMost is the max time in ns for which a repair chunk may delay other traffic on a slow network.
-	QueueMost = 10 * 1000 * 1000
+	QueueMost = 10 * millisecond
 )
 
 // NextPiece returns the size limit of the next repair chunk. size was the limit of the last chunk, and sent its actual

@@ -6,30 +6,41 @@ import (
 	"strings"
 )
 
-// Reservation assigns a unique value to a user (rule R68). It is stored, replicated and repaired as a Record, in the
-// shard that its id hashes to, but no client ever sees it. Its owners are in the record's Name, and UpTo in its Group.
-// Only this file knows that encoding.
+// Reservation assigns a unique value to a user (rule R68). It lives in the shard that its id hashes to, and no client
+// ever sees it.
+//
+// A shard stores, replicates and repairs only records, so a reservation is encoded as one. Only this file knows how:
+//
+//	ID          Token.Reservation
+//	Epoch, LSN  Token.Epoch and Token.LSN
+//	Name        Owners, joined by ownerSeparator
+//	Group       Token.UpTo
 type Reservation struct {
 	Owners []string // several only while a check has found users that share the value
 	Token  Token    // the first owner's, with the reservation's id and version
 }
 
+// ownerSeparator cannot occur in a user id.
+const ownerSeparator = ","
+
 // ReservationOf returns the reservation that a record stores.
 func ReservationOf(r *Record) Reservation {
-	return Reservation{Owners(r), Token{Reservation: r.ID, Epoch: r.Epoch, LSN: r.LSN, UpTo: uint64(r.Group)}}
+	token := Token{Reservation: r.ID, Epoch: r.Epoch, LSN: r.LSN, UpTo: uint64(r.Group)}
+
+	return Reservation{Owners: Owners(r), Token: token}
 }
 
 // ReserveFor returns the change that gives a reservation to some users, or deletes it if there are none. upTo is for
 // the first user's token.
 func ReserveFor(id string, owners []string, upTo uint64) Change {
-	return Change{Op: Reserve, ID: id, Name: strings.Join(owners, ","), Group: int64(upTo)}
+	return Change{Op: Reserve, ID: id, Name: strings.Join(owners, ownerSeparator), Group: int64(upTo)}
 }
 
 // ReservationIn is the inverse of ReserveFor.
 func ReservationIn(c *Change) Reservation {
 	r := Reservation{Token: Token{Reservation: c.ID, UpTo: uint64(c.Group)}}
 	if c.Name != "" {
-		r.Owners = strings.Split(c.Name, ",")
+		r.Owners = strings.Split(c.Name, ownerSeparator)
 	}
 
 	return r
@@ -37,7 +48,9 @@ func ReservationIn(c *Change) Reservation {
 
 // ReservationEntry returns the log entry that stores a reservation.
 func ReservationEntry(r Reservation, result Result) Entry {
-	return Entry{Result: result, ID: r.Token.Reservation, Name: strings.Join(r.Owners, ","), Group: int64(r.Token.UpTo)}
+	owners := strings.Join(r.Owners, ownerSeparator)
+
+	return Entry{Result: result, ID: r.Token.Reservation, Name: owners, Group: int64(r.Token.UpTo)}
 }
 
 const (
@@ -57,17 +70,29 @@ const (
 // ReservationID returns the id of the reservation for a value of a field. Emails are compared ignoring ASCII case.
 // Values with equal hashes count as equal.
 func ReservationID(field, value string) string {
-	var space [160]byte
-	text := append(append(append(space[:0], field...), 0), value...)
-	for i := len(field); i < len(text) && field == EmailField; i++ {
-		if text[i]-'A' < 26 {
-			text[i] |= 0x20
-		}
-	}
+	var scratch [160]byte // keeps all but the longest values off the heap
 
+	// The hash covers the field, a zero byte and the value.
+	text := append(scratch[:0], field...)
+	text = append(text, 0)
+	text = append(text, value...)
+	if field == EmailField {
+		lowerASCII(text[len(field):])
+	}
 	sum := sha256.Sum256(text)
 
-	return string(hex.AppendEncode(append(space[:0], ReservationMark...), sum[:reservationHashBytes]))
+	id := append(scratch[:0], ReservationMark...)
+
+	return string(hex.AppendEncode(id, sum[:reservationHashBytes]))
+}
+
+// lowerASCII turns the letters A to Z into lower case, in place.
+func lowerASCII(text []byte) {
+	for i, c := range text {
+		if 'A' <= c && c <= 'Z' {
+			text[i] += 'a' - 'A'
+		}
+	}
 }
 
 // IsReservation reports whether the id of a record or an entry belongs to a reservation, and not to a user.
@@ -75,11 +100,13 @@ func IsReservation(id string) bool { return id != "" && id[0] == ReservationMark
 
 // IsReservationID reports whether ReservationID can return id.
 func IsReservationID(id string) bool {
-	return IsReservation(id) && len(id) == 1+2*reservationHashBytes && strings.Trim(id[1:], "0123456789abcdef") == ""
+	digits, marked := strings.CutPrefix(id, ReservationMark)
+
+	return marked && len(digits) == 2*reservationHashBytes && strings.Trim(digits, "0123456789abcdef") == ""
 }
 
 // Owners returns the ids of the users that a reservation names.
-func Owners(reservation *Record) []string { return strings.Split(reservation.Name, ",") }
+func Owners(reservation *Record) []string { return strings.Split(reservation.Name, ownerSeparator) }
 
 // Token permits one user to take a value (rule R69). It is an alias, so that package wire can declare the same type.
 type Token = struct {
@@ -90,9 +117,9 @@ type Token = struct {
 
 // The thresholds of SweepDue.
 const (
-	sweepSlack = 256                     // stale reservations that a shard of any size may keep
-	sweepLeast = 60 * 1000 * 1000 * 1000 // min ns between two sweeps of a shard
-	sweepMost  = 24 * 60 * sweepLeast    // max ns between them
+	sweepSlack       = 256 // stale reservations that a shard of any size may keep
+	minSweepInterval = 1 * minute
+	maxSweepInterval = 24 * hour
 )
 
 // SweepDue reports whether a shard's stale reservations should be removed, idle ns after its last sweep (rule R73).
@@ -100,7 +127,7 @@ const (
 func SweepDue(reserved, users uint64, constraints int, idle int64) bool {
 	needed := users * uint64(constraints)
 	tooMany := reserved > needed+needed/8+sweepSlack
-	due := idle > sweepMost || (idle > sweepLeast && tooMany)
+	due := idle > maxSweepInterval || (idle > minSweepInterval && tooMany)
 
 	return reserved > 0 && (constraints == 0 || due)
 }

@@ -12,7 +12,7 @@ import (
 const Discarded = "discarded by an operator"
 
 // scrubRetry is the time in ms after which a scrub that could not compare the replicas is retried.
-const scrubRetry = 60 * 1000
+const scrubRetry = 1 * minute / millisecond
 
 // ScrubCandidate is a shard that a node leads, with its backup in sync. Times are in ms since 1970, 0 for never.
 type ScrubCandidate struct {

@@ -6,7 +6,7 @@ import (
 )
 
 // MaxSkew is how far two wall clocks may differ before one of them counts as wrong, in ns.
-const MaxSkew = 2 * 1000 * 1000 * 1000
+const MaxSkew = 2 * second
 
 // WrongClocks judges wall clocks by the median of the nodes' clocks. offsets says how far each node is ahead of an
 // observer. The results say how far the wrong nodes are ahead of the median, and the observer if it is wrong.

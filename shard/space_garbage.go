@@ -16,7 +16,7 @@ import (
 const (
 	// ReclaimEvery is how long, in ns, continuing deletes may postpone the decision to compact a shard. It is also the
 	// min time between two samples of a shard (see Sample).
-	ReclaimEvery = 20 * 1000 * 1000 * 1000
+	ReclaimEvery = 20 * second
 
 	// SampleUsers is the min number of live users in a sample. A sample reads whole buckets, which are representative
 	// because users are assigned to them by hash. The first users of a bucket would not be representative, because they

@@ -53,7 +53,7 @@ const stagingMargin = 8 << 20
 // uncompressed, and perSecond the rate at which it is sent, all in bytes. The snapshot also passes through the WAL,
 // which yields only once it is flushed and its request ids have expired.
 func StagingNeeds(stored, raw, perSecond uint64) uint64 {
-	const seconds = RememberFor/(1000*1000*1000) + 2 // the WAL is pruned once a second, by whole segments
+	const seconds = RememberFor/second + 2 // the WAL is pruned once a second, by whole segments
 
 	return stored + min(max(raw, stored), seconds*perSecond+FlushBytes) + stagingMargin
 }
@@ -62,7 +62,7 @@ func StagingNeeds(stored, raw, perSecond uint64) uint64 {
 const NoRoomToStage = "its disk has no room for a new copy beside the old one"
 
 // HoldFor is how long a LogHold lasts, in ns. A repair renews its hold only while it makes progress.
-const HoldFor = 10 * 1000 * 1000 * 1000
+const HoldFor = 10 * second
 
 // LogHold is the part of the WAL that the repairs of one neighbour still need. Times are in ns on the node's clock.
 type LogHold struct {
@@ -118,8 +118,8 @@ func LongestRetention(others []Retention) Retention {
 
 // The bounds of TrimInterval, in ns.
 const (
-	minTrimInterval = 1e9
-	maxTrimInterval = 10e9
+	minTrimInterval = 1 * second
+	maxTrimInterval = 10 * second
 )
 
 // TrimInterval returns the time between two trims of a replica's event log, in ns.
@@ -131,7 +131,7 @@ func ExpiredBefore(r Retention, wall int64) int64 {
 		return math.MinInt64
 	}
 
-	return wall - r.For/1e6
+	return wall - r.For/millisecond
 }
 
 // EventShare returns how many bytes the event log of each of a node's replicas may take.

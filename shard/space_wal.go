@@ -4,10 +4,10 @@ import "math/bits"
 
 // WAL retention, and when RocksDB is flushed.
 const (
-	KeepLogFor    = 2 * RememberFor        // ns to keep a closed segment, since start-up reads its request ids
-	FlushBytes    = 32 << 20               // unflushed bytes of the WAL that trigger a flush of a small store
-	MaxFlushBytes = 128 << 20              // the threshold for a large store; it bounds the replay after a crash
-	FlushIdle     = 5 * 1000 * 1000 * 1000 // ns without a write that trigger a flush
+	KeepLogFor    = 2 * RememberFor // ns to keep a closed segment, since start-up reads its request ids
+	FlushBytes    = 32 << 20        // unflushed bytes of the WAL that trigger a flush of a small store
+	MaxFlushBytes = 128 << 20       // the threshold for a large store; it bounds the replay after a crash
+	FlushIdle     = 5 * second      // ns without a write that trigger a flush
 )
 
 // The sizes of WAL segments. Only a single larger batch gets more than MaxSegmentBytes.
@@ -19,8 +19,8 @@ const (
 	// must be too rare to show in the 99th percentile. The smallest segment holds 14 writes, and this one 254.
 	lightSegmentBytes = 1 << 20
 
-	segmentSpan   = 2 * 1000 * 1000 * 1000 // ns of writes that a segment should hold; starting one costs three syncs
-	segmentGrowth = 4                      // a few quick writes must not get the largest segments
+	segmentSpan   = 2 * second // ns of writes that a segment should hold; starting one costs three syncs
+	segmentGrowth = 4          // a few quick writes must not get the largest segments
 )
 
 // NextSegmentBytes returns the size of the segment that follows one of current bytes, if the WAL has just filled the

@@ -1,19 +1,29 @@
 package shard
 
+// Units for durations in ns. Unlike those of package time they are untyped, as the exported durations must be: callers
+// use them both as int64 and as time.Duration.
+const (
+	microsecond = 1000
+	millisecond = 1000 * microsecond
+	second      = 1000 * millisecond
+	minute      = 60 * second
+	hour        = 60 * minute
+)
+
 // Durations that several packages share, in ns.
 const (
 	// PauseGap is the longest normal gap between two iterations of a loop. A longer gap means that this process was
 	// paused.
-	PauseGap = 50 * 1000 * 1000
+	PauseGap = 50 * millisecond
 
 	// HeldFor is how long a replica loop may leave a lease event unread before the loop counts as hung (rule R26).
-	HeldFor = 40 * 1000 * 1000
+	HeldFor = 40 * millisecond
 
 	// RememberFor is how long a request id stays in the request-id window. It is far longer than any deadline.
-	RememberFor = 10 * 1000 * 1000 * 1000
+	RememberFor = 10 * second
 
 	// StuckFor is how long a replica must have been unable to serve before it reports that retries are futile.
-	StuckFor = 1500 * 1000 * 1000
+	StuckFor = 1500 * millisecond
 )
 
 // Since returns the time at which a condition became true, or 0 while it is false. The caller passes the previous

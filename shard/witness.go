@@ -112,4 +112,4 @@ func FitSuffix(s *Suffix, history []Position, end uint64) SuffixFit {
 // UnusedSuffixFor is how long, in ns, a former witness waits before it deletes a suffix. The deletion stalls the node's
 // writes, so it waits until the other shards' backups are normally back in sync. And if a backup keeps failing, this
 // node is the witness again by then, so the stall is avoided.
-const UnusedSuffixFor = 5000 * 1000 * 1000
+const UnusedSuffixFor = 5 * second

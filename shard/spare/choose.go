@@ -83,25 +83,20 @@ func Choose(c *Survey) []Choice {
 			continue
 		}
 
-		var heir, passes bool
-		switch gone := best.Node >= len(c.Members) || c.Members[best.Node] == 0; {
-		case best.LeftOut:
-			choice.Obstacle = "a recovery has left it out"
-		case gone, shard.NodeOf(best.Member) != best.Node, NextMember(c, best.Member) == 0:
-			choice.Obstacle = "it has no place in the cluster"
-		default:
-			heir = shard.StoreOf(best.Member) == shard.StoreOf(c.Members[best.Node])
-			choice.Obstacle, passes = obstacle(c, choices, best, heir)
+		var temporary bool
+		choice.Obstacle, temporary = obstacle(c, choices, best)
+		if choice.Obstacle != "" {
+			continue
 		}
 
-		switch joins := best.Running && !slices.Contains(c.Replaced, best.Member); {
-		case choice.Obstacle != "":
-			continue
-		case passes, joins:
-			choice.Remedy, choice.Keep = shard.Await, shard.NoNode
-		default:
-			choice.Remedy, choice.Keep = Revive, best.Node
-			choice.PromoteFirst = heir && shard.HasRole(c.Views[s], best.Node)
+		joinsByItself := best.Running && !slices.Contains(c.Replaced, best.Member)
+		if temporary || joinsByItself {
+			choice.Remedy = shard.Await
+			choice.Keep = shard.NoNode
+		} else {
+			choice.Remedy = Revive
+			choice.Keep = best.Node
+			choice.PromoteFirst = isEarlierState(c, best) && shard.HasRole(c.Views[s], best.Node)
 		}
 	}
 
@@ -140,60 +135,96 @@ func compare(c *Survey, s int) Choice {
 			better = later >= 0 && fuller > 0
 		}
 		if better && other.At.LSN > 0 && other.Health != shard.CopyDiscarded {
-			best, choice.Best = other, &c.Stores[i]
+			best = other
+			choice.Best = &c.Stores[i]
 		}
 	}
 
 	return choice
 }
 
-// obstacle says why a store must not take the place of its node's member. If only a takeover or the acceptance of
-// another shard's loss has to come first, it sets passes instead. An heir is an earlier state of that member.
-func obstacle(c *Survey, choices []Choice, store *Store, heir bool) (why string, passes bool) {
+// obstacle says why a store must not take the place of its node's member, or returns "". In that case, temporary
+// means that a takeover or the acceptance of another shard's loss has to come first.
+func obstacle(c *Survey, choices []Choice, store *Store) (why string, temporary bool) {
 	node := store.Node
+	nodeLeft := node >= len(c.Members) || c.Members[node] == 0
 
-	majority := 0
-	for other, member := range c.Members {
-		if other != node && runs(c.Copies[0][other]) {
-			majority++
-		} else if member != 0 {
-			majority--
-		}
+	switch {
+	case store.LeftOut:
+		return "a recovery has left it out", false
+	case nodeLeft, shard.NodeOf(store.Member) != node, NextMember(c, store.Member) == 0:
+		return "it has no place in the cluster", false
 	}
-	displaces := runs(c.Copies[0][node])
-	if displaces && (majority <= 0 || heir) {
+
+	earlier := isEarlierState(c, store)
+	displaces := runs(c.Copies[0][node]) // the node's current store would have to stop
+	if displaces && (earlier || !hasMajorityWithout(c, node)) {
 		return "the majority needs the node's current store", false
 	}
 
 	for s, v := range c.Views {
-		loss, chosen := c.Losses[s], choices[s].Best == store
-		lost := loss.Remedy != shard.NoLoss
-		byLeader := v.Leader != node && c.Copies[s][v.Leader].Health == shard.CopyIntact
-		byBackup := v.Backup != node && v.InSync && c.Copies[s][v.Backup].Health == shard.CopyIntact
-
-		needed := (shard.HasRole(v, node) || shard.IsWitness(v, node)) && !byLeader && !byBackup
-		if lost {
-			needed = !chosen && loss.Keep == node && c.Copies[s][node].At.LSN > 0
+		chosen := choices[s].Best == store
+		if displaces && needsCurrentStore(c, s, node, chosen) {
+			return fmt.Sprintf("shard %d needs the node's current store", s), false
+		}
+		if earlier && chosen && shard.HasRole(v, node) {
+			continue // Choice.PromoteFirst takes the node's role away before the store returns
 		}
 
-		// A store cannot replace a lone leader (rule R13), and an heir would pass for a complete copy.
+		// A store cannot replace a lone leader (rule R13), and an earlier state would pass for a complete copy.
+		remedy := c.Losses[s].Remedy
+		lost := remedy != shard.NoLoss
 		leadsAlone := v.Leader == node && !v.InSync
-		trusted := shard.IsWitness(v, node) || (lost && v.InSync && shard.HasRole(v, node))
-		blocks := leadsAlone || (heir && trusted)
-		resolves := (leadsAlone && !lost) || (loss.Remedy == shard.Promote && choices[s].Best == nil)
-
-		switch {
-		case displaces && needed:
-			return fmt.Sprintf("shard %d needs the node's current store", s), false
-		case !blocks, heir && chosen && shard.HasRole(v, node):
+		inSyncReplica := v.InSync && shard.HasRole(v, node)
+		trusted := shard.IsWitness(v, node) || (lost && inSyncReplica)
+		blocks := leadsAlone || (earlier && trusted)
+		if !blocks {
 			continue
-		case !resolves:
+		}
+
+		awaitsTakeover := leadsAlone && !lost
+		awaitsAcceptance := remedy == shard.Promote && choices[s].Best == nil
+		if !awaitsTakeover && !awaitsAcceptance {
 			return fmt.Sprintf("shard %d depends on a later store of the node", s), false
 		}
-		passes = true
+		temporary = true
 	}
 
-	return "", passes
+	return "", temporary
+}
+
+// isEarlierState reports whether a store is an earlier state of its node's member. The node must be in the cluster.
+func isEarlierState(c *Survey, store *Store) bool {
+	return shard.StoreOf(store.Member) == shard.StoreOf(c.Members[store.Node])
+}
+
+// hasMajorityWithout reports whether the members that run on other nodes are a majority.
+func hasMajorityWithout(c *Survey, node int) bool {
+	var running, missing int
+	for other, member := range c.Members {
+		if other != node && runs(c.Copies[0][other]) {
+			running++
+		} else if member != 0 {
+			missing++
+		}
+	}
+
+	return running > missing
+}
+
+// needsCurrentStore reports whether shard s depends on the copy in a node's current store. chosen means that the store
+// which would replace it has the shard's best copy.
+func needsCurrentStore(c *Survey, s, node int, chosen bool) bool {
+	if loss := c.Losses[s]; loss.Remedy != shard.NoLoss {
+		return !chosen && loss.Keep == node && c.Copies[s][node].At.LSN > 0
+	}
+
+	v := c.Views[s]
+	takesPart := shard.HasRole(v, node) || shard.IsWitness(v, node)
+	leaderHasAll := v.Leader != node && c.Copies[s][v.Leader].Health == shard.CopyIntact
+	backupHasAll := v.Backup != node && v.InSync && c.Copies[s][v.Backup].Health == shard.CopyIntact
+
+	return takesPart && !leaderHasAll && !backupHasAll
 }
 
 // runs reports whether a copy was reported by a member.

@@ -17,29 +17,48 @@ func at(lsn uint64) shard.KnownCopy {
 // Node 0 has lost shard 0, which it led alone. Node 1 has little of it, but more in a store that it has set aside.
 func TestChoose(t *testing.T) {
 	lose := func(c *Survey, node int) {
-		c.Copies[0][node], c.Copies[1][node] = shard.KnownCopy{Health: shard.CopyLost}, shard.KnownCopy{Health: shard.CopyLost}
+		for s := range c.Copies {
+			c.Copies[s][node] = shard.KnownCopy{Health: shard.CopyLost}
+		}
 	}
 	ofLeader := func(c *Survey) { c.Stores[0].Node, c.Stores[0].Member = 0, c.Members[0] }
 
-	for i, test := range []struct {
+	for _, test := range []struct {
+		name   string
 		want   string
 		change func(*Survey)
 	}{
-		{"revive 1 [] false", func(*Survey) {}},
-		{"revive 0 [] true", ofLeader},
-		{"wait -1", func(c *Survey) { ofLeader(c); c.Views[1] = shard.View{Backup: 2} }},
-		{"shard 1 depends", func(c *Survey) { ofLeader(c); c.Views[1].Witness.Named = 1 }},
-		{"promote 1 [] false.", func(c *Survey) { c.Stores[0].Copies[0] = at(5) }},
-		{"promote 1 [1]", func(c *Survey) { c.Stores[0].Copies[0] = shard.KnownCopy{Health: shard.CopyUnknown} }},
-		{"wait -1", func(c *Survey) { c.Stores[0].Copies[0].Health = shard.CopyUnmeasured }},
-		{"promote 1 [] false.", func(c *Survey) { c.Stores[0].Copies[0].Health, c.Stores[0].Copies[0].Users = shard.CopyCorrupt, 4 }},
-		{"a recovery", func(c *Survey) { c.Stores[0].LeftOut = true }},
-		{"no place", func(c *Survey) { c.Stores[0].Node = shard.MaxNodes }},
-		{"no place", func(c *Survey) { c.Replaced = nil }},
-		{"the majority", func(c *Survey) { lose(c, 4) }},
-		{"shard 1 needs", func(c *Survey) { c.Views[1] = shard.View{Leader: 1, Backup: 2} }},
-		{"shard 1 needs", func(c *Survey) { c.Views[1] = shard.View{Backup: 1}; c.Copies[1][1] = at(20) }},
-		{"shard 0 depends", func(c *Survey) { lose(c, 1); c.Views[0] = shard.View{Leader: 1} }},
+		{name: "the store returns", want: "revive 1 [] false", change: func(*Survey) {}},
+		{name: "an earlier state of the leader", want: "revive 0 [] true", change: ofLeader},
+		{name: "a takeover comes first", want: "wait -1",
+			change: func(c *Survey) { ofLeader(c); c.Views[1] = shard.View{Backup: 2} }},
+		{name: "the node is a witness", want: "shard 1 depends",
+			change: func(c *Survey) { ofLeader(c); c.Views[1].Witness.Named = 1 }},
+		{name: "the store has no more", want: "promote 1 [] false.",
+			change: func(c *Survey) { c.Stores[0].Copies[0] = at(5) }},
+		{name: "the store's copy is unknown", want: "promote 1 [1]",
+			change: func(c *Survey) { c.Stores[0].Copies[0] = shard.KnownCopy{Health: shard.CopyUnknown} }},
+		{name: "the store's copy is unmeasured", want: "wait -1",
+			change: func(c *Survey) { c.Stores[0].Copies[0].Health = shard.CopyUnmeasured }},
+		{name: "the store's copy is corrupt", want: "promote 1 [] false.",
+			change: func(c *Survey) {
+				c.Stores[0].Copies[0].Health = shard.CopyCorrupt
+				c.Stores[0].Copies[0].Users = 4
+			}},
+		{name: "the store was left out", want: "a recovery",
+			change: func(c *Survey) { c.Stores[0].LeftOut = true }},
+		{name: "the node has left", want: "no place",
+			change: func(c *Survey) { c.Stores[0].Node = shard.MaxNodes }},
+		{name: "the store never was a member", want: "no place",
+			change: func(c *Survey) { c.Replaced = nil }},
+		{name: "another node is lost", want: "the majority",
+			change: func(c *Survey) { lose(c, 4) }},
+		{name: "the node leads alone", want: "shard 1 needs",
+			change: func(c *Survey) { c.Views[1] = shard.View{Leader: 1, Backup: 2} }},
+		{name: "the node has another shard's best copy", want: "shard 1 needs",
+			change: func(c *Survey) { c.Views[1] = shard.View{Backup: 1}; c.Copies[1][1] = at(20) }},
+		{name: "the node's lost store led alone", want: "shard 0 depends",
+			change: func(c *Survey) { lose(c, 1); c.Views[0] = shard.View{Leader: 1} }},
 	} {
 		c := &Survey{Members: []uint64{id(0, 1), id(1, 2), id(2, 3), id(3, 4), id(4, 5)}, Replaced: []uint64{id(1, 9)},
 			Views:  []shard.View{{Backup: 1}, {Leader: 2, Backup: 1}},
@@ -54,7 +73,7 @@ func TestChoose(t *testing.T) {
 		choice := Choose(c)[0]
 		got := fmt.Sprintf("%s %d %v %t%s.", choice.Remedy, choice.Keep, choice.Absent, choice.PromoteFirst, choice.Obstacle)
 		if !strings.Contains(got, test.want) {
-			t.Errorf("case %d: got %q, want %q", i, got, test.want)
+			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 		}
 	}
 }

@@ -1,0 +1,34 @@
+package shard
+
+import "testing"
+
+func TestChangeOf(t *testing.T) {
+	l := Layout{Nodes: 3, Shards: 6} // shard 0 belongs to node 0, and is backed by node 1
+	var (
+		usual        = View{Leader: 0, Backup: 1, InSync: true}
+		usualAlone   = View{Leader: 0, Backup: 1}
+		swapped      = View{Leader: 1, Backup: 0, InSync: true}
+		swappedAlone = View{Leader: 1, Backup: 0}
+	)
+
+	for _, c := range []struct {
+		name          string
+		before, after View
+		skipped       uint64 // views between the two
+		want          ViewChange
+	}{
+		{name: "the backup leads alone", before: usual, after: swappedAlone, want: Takeover},
+		{name: "the backup is dropped", before: usual, after: usualAlone, want: WentAlone},
+		{name: "the backup is readmitted", before: usualAlone, after: usual, want: SyncedBack},
+		{name: "the roles are swapped", before: usual, after: swapped, want: HandedOver},
+		{name: "the roles are swapped back", before: swapped, after: usual, want: HandedBack},
+		{name: "only the epoch changes", before: usualAlone, after: usualAlone, want: Renewed},
+		{name: "dropped and readmitted in between", before: usual, after: usual, skipped: 3, want: Renewed},
+	} {
+		c.before.Epoch = 1
+		c.after.Epoch = 2 + c.skipped
+		if got := ChangeOf(l, 0, c.before, c.after); got != c.want {
+			t.Errorf("%s: got %s, want %s", c.name, ViewChangeNames[got], ViewChangeNames[c.want])
+		}
+	}
+}
