@@ -98,49 +98,13 @@ func Predates(g, other *Greeting) bool {
 // expected is the configured name of the node that this process dialled, or "" if it accepted the connection. On a
 // mismatch, text describes both sides.
 func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
-	h := handshake{mine: &mine, theirs: &theirs, names: mine.Names}
-	h.bothNodes = mine.Role == RoleNode && theirs.Role == RoleNode
-	h.joins = h.bothNodes && theirs.Ring == JoiningRing
-
-	// Use the newer of the two rosters, because a process that was down may not know the nodes that were added
-	// meanwhile. Revisions from before a recovery say nothing.
-	roster := mine.Roster
-	if theirs.Roster.Revision > roster.Revision && !Predates(&theirs, &mine) {
-		roster = theirs.Roster
-	}
-	if roster.Revision > 0 {
-		h.resized = true
-		h.names = NamesOf(roster.Slots)
-	}
-
-	// The settings come before the peer's name, so that a misconfigured node does not pass for one that only waits to
-	// be added.
-	if in, text := clusterMisfit(&mine, &theirs); in != "" {
-		return in, text
-	}
-	if in, text := settingsMisfit(h); in != "" {
-		return in, text
-	}
-
-	return peerMisfit(h, expected)
-}
-
-// handshake is two greetings, and what follows from them.
-type handshake struct {
-	mine, theirs *Greeting
-	bothNodes    bool
-	joins        bool     // both are nodes, and the peer was started with --join
-	resized      bool     // an operator has changed the cluster's nodes since it was founded
-	names        []string // the cluster's nodes
-}
-
-// clusterMisfit checks that two processes have a protocol version in common, and belong to the same cluster as it is
-// now. Incarnations are compared only if both sides know theirs.
-func clusterMisfit(mine, theirs *Greeting) (Misfit, string) {
 	const leftOut = "the cluster has gone on without the store of %s, which never serves again"
+	const graceTooShort = "%s has a --grace of %g ms, but needs at least the --lease of %g ms of %s plus 10%% " +
+		"for clock drift"
 
+	// The two must have a protocol version in common, and belong to the same cluster as it is now. Incarnations are
+	// compared only if both sides know theirs.
 	bothFounded := mine.Incarnation != [16]byte{} && theirs.Incarnation != [16]byte{}
-
 	switch {
 	case mine.Most < theirs.Least || theirs.Most < mine.Least:
 		return OtherVersion, fmt.Sprintf("%s supports protocol versions %d to %d (%s), but the other side supports %d to %d",
@@ -155,11 +119,11 @@ func clusterMisfit(mine, theirs *Greeting) (Misfit, string) {
 			"but %s belongs to another cluster of that name, with incarnation %s",
 			mine.Name, mine.Cluster, uuid.UUID(mine.Incarnation), theirs.Name, uuid.UUID(theirs.Incarnation))
 
-	case theirs.Role == RoleNode && Predates(theirs, mine):
+	case theirs.Role == RoleNode && Predates(&theirs, &mine):
 		return OtherStore, fmt.Sprintf(leftOut, theirs.Name)
 
 	// A peer that was rejected with OtherStore would conclude that its own store is out.
-	case mine.LeftOut, mine.Role == RoleNode && Predates(mine, theirs):
+	case mine.LeftOut, mine.Role == RoleNode && Predates(&mine, &theirs):
 		return OtherName, fmt.Sprintf(leftOut, mine.Name)
 
 	// A later node may have the same name. A peer that still has the old address must fail here, so that it tries the
@@ -168,28 +132,34 @@ func clusterMisfit(mine, theirs *Greeting) (Misfit, string) {
 		return OtherName, fmt.Sprintf("this process of %s has been drained and has left the cluster; stop it", mine.Name)
 	}
 
-	return "", ""
-}
+	// Use the newer of the two rosters, because a process that was down may not know the nodes that were added
+	// meanwhile. Revisions from before a recovery say nothing.
+	roster := mine.Roster
+	if theirs.Roster.Revision > roster.Revision && !Predates(&theirs, &mine) {
+		roster = theirs.Roster
+	}
+	resized := roster.Revision > 0
+	names := mine.Names
+	if resized {
+		names = NamesOf(roster.Slots)
+	}
 
-// settingsMisfit checks that both sides agree on the nodes and the shards. Between two nodes, each one's grace period
-// must also outlast the other's lease (rule R25).
-func settingsMisfit(h handshake) (Misfit, string) {
-	const graceTooShort = "%s has a --grace of %g ms, but needs at least the --lease of %g ms of %s plus 10%% " +
-		"for clock drift"
-
-	mine, theirs := h.mine, h.theirs
+	// They must agree on the nodes and the shards. Between two nodes, each one's grace period must also outlast the
+	// other's lease (rule R25).
+	bothNodes := mine.Role == RoleNode && theirs.Role == RoleNode
+	joins := bothNodes && theirs.Ring == JoiningRing
+	listed := slices.Contains(names, theirs.Name)
 	ms := func(ns int64) float64 { return float64(ns) / millisecond }
-
 	switch {
-	case h.resized && theirs.Most < ResizesSince:
+	case resized && theirs.Most < ResizesSince:
 		return OtherVersion, fmt.Sprintf("the cluster's nodes have changed, which needs protocol version %d, "+
 			"but %s supports %d to %d; upgrade it", ResizesSince, theirs.Name, theirs.Least, theirs.Most)
 
-	case !h.resized && h.joins && slices.Contains(h.names, theirs.Name):
+	case !resized && joins && listed:
 		return OtherRing, fmt.Sprintf("%s is one of the cluster's original nodes (%s), which have never changed; "+
-			"start it with --nodes instead of --join", theirs.Name, strings.Join(h.names, ","))
+			"start it with --nodes instead of --join", theirs.Name, strings.Join(names, ","))
 
-	case !h.resized && !h.joins && mine.Ring != theirs.Ring:
+	case !resized && !joins && mine.Ring != theirs.Ring:
 		return OtherRing, fmt.Sprintf("%s has the nodes %s in this order (hash %x), "+
 			"but %s has other nodes or another order (hash %x)",
 			mine.Name, strings.Join(mine.Names, ","), mine.Ring, theirs.Name, theirs.Ring)
@@ -197,22 +167,15 @@ func settingsMisfit(h handshake) (Misfit, string) {
 	case mine.Shards != theirs.Shards:
 		return OtherShards, fmt.Sprintf("%s has %d shards, but %s has %d", mine.Name, mine.Shards, theirs.Name, theirs.Shards)
 
-	case h.bothNodes && !Covers(mine.Grace, theirs.Lease):
+	case bothNodes && !Covers(mine.Grace, theirs.Lease):
 		return OtherLease, fmt.Sprintf(graceTooShort, mine.Name, ms(mine.Grace), ms(theirs.Lease), theirs.Name)
 
-	case h.bothNodes && !Covers(theirs.Grace, mine.Lease):
+	case bothNodes && !Covers(theirs.Grace, mine.Lease):
 		return OtherLease, fmt.Sprintf(graceTooShort, theirs.Name, ms(theirs.Grace), ms(mine.Lease), mine.Name)
 	}
 
-	return "", ""
-}
-
-// peerMisfit checks that the peer has a known role, and is the node that was dialled, if any. Between two nodes, it
-// must also be a current member.
-func peerMisfit(h handshake, expected string) (Misfit, string) {
-	mine, theirs := h.mine, h.theirs
-	listed := slices.Contains(h.names, theirs.Name)
-
+	// The peer must be the process that was expected, and between two nodes also a current member. This comes last, so
+	// that a misconfigured node does not pass for one that only waits to be added.
 	switch {
 	case theirs.Role != RoleNode && theirs.Role != RoleGateway && theirs.Role != RoleClient:
 		return OtherName, fmt.Sprintf("expected the role %s, %s or %s, found %q", RoleGateway, RoleClient, RoleNode,
@@ -222,7 +185,7 @@ func peerMisfit(h handshake, expected string) (Misfit, string) {
 		return OtherName, fmt.Sprintf("expected the node %s at that address, found the %s %s",
 			expected, theirs.Role, theirs.Name)
 
-	case !h.bothNodes:
+	case !bothNodes:
 		return "", ""
 
 	case theirs.Name == mine.Name:
@@ -232,14 +195,14 @@ func peerMisfit(h handshake, expected string) (Misfit, string) {
 		return OtherStore, fmt.Sprintf("%s of store %x of %s, which no longer serves: keep its data directory, "+
 			`and do as "tandem status" advises`, StoreReplaced, StoreOf(theirs.Member), theirs.Name)
 
-	case !listed && (h.resized || h.joins):
+	case !listed && (resized || joins):
 		cause := awaitsAdd
 		if theirs.Incarnation != [16]byte{} {
 			cause = `it was drained, or "tandem nodes add" has not added it yet`
 		}
 
 		return OtherName, fmt.Sprintf("%s is not one of the cluster's nodes (%s): %s", theirs.Name,
-			strings.Join(h.names, ","), cause)
+			strings.Join(names, ","), cause)
 
 	case !listed:
 		return OtherName, fmt.Sprintf("%s is configured with the nodes %s, and %s is not one of them",

@@ -21,10 +21,12 @@ const (
 
 	// Without spare capacity, held requests are released at a steady pace, because thousands of simultaneous rejections
 	// would make all other requests miss their deadlines.
-	// The pace depends on how long the oldest requests have been held. The three times are in ns.
-	minHold      = int64(time.Second)             // from this age, which equals Retry-After, each Release call frees minPerCall requests
-	overdueHold  = int64(3500 * time.Millisecond) // from this age, each call frees at least 1/overdueCalls of the held requests
-	maxHold      = int64(6 * time.Second)         // from this age, a request is always released
+	// The pace depends on how long the oldest requests have been held, in ns. From minHold, which equals Retry-After,
+	// each Release call frees minPerCall requests. From overdueHold, it frees at least 1/overdueCalls of them. From
+	// maxHold, a request is always released.
+	minHold      = int64(time.Second)
+	overdueHold  = int64(3500 * time.Millisecond)
+	maxHold      = int64(6 * time.Second)
 	minPerCall   = 5
 	overdueCalls = 200
 

@@ -9,13 +9,15 @@ import (
 
 // Durations, in ns. A round is one query for new writes to every shard of the feed.
 const (
-	busyPause = int64(5 * time.Millisecond)   // pause after a round that delivered all new writes, so that more can accumulate
-	minPause  = int64(10 * time.Millisecond)  // pause after the first round that found no writes
+	busyPause = int64(5 * time.Millisecond)   // after a round that delivered all new writes, so that more accumulate
+	minPause  = int64(10 * time.Millisecond)  // after the first round that found no writes
 	maxPause  = int64(100 * time.Millisecond) // the pause doubles with each further empty round, up to this
 
 	roundEvery      = int64(20 * time.Millisecond)  // how long the copy may read pages before the next round is due
 	checkpointEvery = int64(500 * time.Millisecond) // a round ends with a checkpoint if the last one is this old
-	avoidFor        = int64(time.Second)            // how long rounds avoid a replica that failed a query which the other one served
+
+	// avoidFor is how long rounds avoid a replica that failed a query which the other one served.
+	avoidFor = int64(time.Second)
 
 	// gapGrace is how long a feed waits before it reports a gap that one replica has found while the other is
 	// unavailable. The other replica may still have the missing writes.

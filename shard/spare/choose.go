@@ -83,8 +83,21 @@ func Choose(c *Survey) []Choice {
 			continue
 		}
 
+		node := best.Node
+		nodeLeft := node >= len(c.Members) || c.Members[node] == 0
+		earlier := !nodeLeft && shard.StoreOf(best.Member) == shard.StoreOf(c.Members[node])
+
 		var temporary bool
-		choice.Obstacle, temporary = obstacle(c, choices, best)
+		switch {
+		case best.LeftOut:
+			choice.Obstacle = "a recovery has left it out"
+		case nodeLeft, shard.NodeOf(best.Member) != node, NextMember(c, best.Member) == 0:
+			choice.Obstacle = "it has no place in the cluster"
+		case runs(c.Copies[0][node]) && (earlier || !hasMajorityWithout(c, node)):
+			choice.Obstacle = "the majority needs the node's current store"
+		default:
+			choice.Obstacle, temporary = obstacle(c, choices, best, earlier)
+		}
 		if choice.Obstacle != "" {
 			continue
 		}
@@ -95,8 +108,8 @@ func Choose(c *Survey) []Choice {
 			choice.Keep = shard.NoNode
 		} else {
 			choice.Remedy = Revive
-			choice.Keep = best.Node
-			choice.PromoteFirst = isEarlierState(c, best) && shard.HasRole(c.Views[s], best.Node)
+			choice.Keep = node
+			choice.PromoteFirst = earlier && shard.HasRole(c.Views[s], node)
 		}
 	}
 
@@ -143,37 +156,37 @@ func compare(c *Survey, s int) Choice {
 	return choice
 }
 
-// obstacle says why a store must not take the place of its node's member, or returns "". In that case, temporary
-// means that a takeover or the acceptance of another shard's loss has to come first.
-func obstacle(c *Survey, choices []Choice, store *Store) (why string, temporary bool) {
+// obstacle says which shard keeps a store from taking the place of its node's member, or returns "". In that case,
+// temporary means that a takeover or the acceptance of another shard's loss has to come first. earlier means that the
+// store is an earlier state of that member.
+func obstacle(c *Survey, choices []Choice, store *Store, earlier bool) (why string, temporary bool) {
 	node := store.Node
-	nodeLeft := node >= len(c.Members) || c.Members[node] == 0
-
-	switch {
-	case store.LeftOut:
-		return "a recovery has left it out", false
-	case nodeLeft, shard.NodeOf(store.Member) != node, NextMember(c, store.Member) == 0:
-		return "it has no place in the cluster", false
-	}
-
-	earlier := isEarlierState(c, store)
 	displaces := runs(c.Copies[0][node]) // the node's current store would have to stop
-	if displaces && (earlier || !hasMajorityWithout(c, node)) {
-		return "the majority needs the node's current store", false
-	}
 
 	for s, v := range c.Views {
+		loss := c.Losses[s]
+		lost := loss.Remedy != shard.NoLoss
 		chosen := choices[s].Best == store
-		if displaces && needsCurrentStore(c, s, node, chosen) {
+
+		// The shard must be able to do without the copy in the node's current store.
+		var needed bool
+		if lost {
+			needed = !chosen && loss.Keep == node && c.Copies[s][node].At.LSN > 0
+		} else {
+			takesPart := shard.HasRole(v, node) || shard.IsWitness(v, node)
+			leaderHasAll := v.Leader != node && c.Copies[s][v.Leader].Health == shard.CopyIntact
+			backupHasAll := v.Backup != node && v.InSync && c.Copies[s][v.Backup].Health == shard.CopyIntact
+			needed = takesPart && !leaderHasAll && !backupHasAll
+		}
+		if displaces && needed {
 			return fmt.Sprintf("shard %d needs the node's current store", s), false
 		}
+
 		if earlier && chosen && shard.HasRole(v, node) {
 			continue // Choice.PromoteFirst takes the node's role away before the store returns
 		}
 
 		// A store cannot replace a lone leader (rule R13), and an earlier state would pass for a complete copy.
-		remedy := c.Losses[s].Remedy
-		lost := remedy != shard.NoLoss
 		leadsAlone := v.Leader == node && !v.InSync
 		inSyncReplica := v.InSync && shard.HasRole(v, node)
 		trusted := shard.IsWitness(v, node) || (lost && inSyncReplica)
@@ -183,7 +196,7 @@ func obstacle(c *Survey, choices []Choice, store *Store) (why string, temporary 
 		}
 
 		awaitsTakeover := leadsAlone && !lost
-		awaitsAcceptance := remedy == shard.Promote && choices[s].Best == nil
+		awaitsAcceptance := loss.Remedy == shard.Promote && choices[s].Best == nil
 		if !awaitsTakeover && !awaitsAcceptance {
 			return fmt.Sprintf("shard %d depends on a later store of the node", s), false
 		}
@@ -191,11 +204,6 @@ func obstacle(c *Survey, choices []Choice, store *Store) (why string, temporary 
 	}
 
 	return "", temporary
-}
-
-// isEarlierState reports whether a store is an earlier state of its node's member. The node must be in the cluster.
-func isEarlierState(c *Survey, store *Store) bool {
-	return shard.StoreOf(store.Member) == shard.StoreOf(c.Members[store.Node])
 }
 
 // hasMajorityWithout reports whether the members that run on other nodes are a majority.
@@ -210,21 +218,6 @@ func hasMajorityWithout(c *Survey, node int) bool {
 	}
 
 	return running > missing
-}
-
-// needsCurrentStore reports whether shard s depends on the copy in a node's current store. chosen means that the store
-// which would replace it has the shard's best copy.
-func needsCurrentStore(c *Survey, s, node int, chosen bool) bool {
-	if loss := c.Losses[s]; loss.Remedy != shard.NoLoss {
-		return !chosen && loss.Keep == node && c.Copies[s][node].At.LSN > 0
-	}
-
-	v := c.Views[s]
-	takesPart := shard.HasRole(v, node) || shard.IsWitness(v, node)
-	leaderHasAll := v.Leader != node && c.Copies[s][v.Leader].Health == shard.CopyIntact
-	backupHasAll := v.Backup != node && v.InSync && c.Copies[s][v.Backup].Health == shard.CopyIntact
-
-	return takesPart && !leaderHasAll && !backupHasAll
 }
 
 // runs reports whether a copy was reported by a member.
