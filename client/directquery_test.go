@@ -29,7 +29,7 @@ func connectUnready(t *testing.T, unique bool) (c *Client, finish func()) {
 	store.AddIndexes(shard.IndexFor(&shard.Filter{Fields: shard.HasEmail}))
 	build, finish := context.WithCancel(t.Context())
 	for _, node := range nodes {
-		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		node.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind == wire.CountBy && build.Err() == nil {
 				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Backfilling, Text: "still being built"}
 			}

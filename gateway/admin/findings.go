@@ -20,7 +20,7 @@ var buildDetails = regexp.MustCompile(`([0-9a-f]{7})[0-9a-f]+| go1\..*`)
 
 // diagnose returns the health of the cluster and its problems, most severe first. The survey and its verdicts are
 // needed only while a shard is down.
-func diagnose(o *api.Overview, copies CopySurvey, verdicts []Verdict) (health string, findings []api.Finding) {
+func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health string, findings []api.Finding) {
 	health = api.HealthOK
 	findings = append([]api.Finding{}, o.Expired...) // first, because they cause the others
 	majorityLost := isMajorityLost(o.Nodes)
@@ -31,7 +31,7 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []Verdict) (health st
 	for _, s := range o.Shards {
 		if isDown(s) {
 			unserved = append(unserved, s.Shard)
-			if !slices.ContainsFunc(verdicts, func(v Verdict) bool { return v.Shard == s.Shard }) {
+			if !slices.ContainsFunc(verdicts, func(v LossReport) bool { return v.Shard == s.Shard }) {
 				complete = append(complete, s)
 			}
 		} else if s.Served && !s.InSync && s.Witness == "" {

@@ -37,8 +37,8 @@ type copyReport struct {
 	outdated bool // the node's release lacks the command
 }
 
-// Verdict is the judgement of a shard of which no complete copy is reachable.
-type Verdict struct {
+// LossReport is the judgement of a shard of which no complete copy is reachable.
+type LossReport struct {
 	api.LostShard
 	view     shard.View
 	leader   api.ShardCopy
@@ -95,7 +95,7 @@ func queryCopies(cluster Cluster, slot shard.Slot, seen []api.NodeOverview) copy
 
 // JudgeCopies returns the verdicts on the shards of which no complete copy is reachable. Without a majority there are
 // none, because the views may be outdated.
-func JudgeCopies(survey CopySurvey) (verdicts []Verdict) {
+func JudgeCopies(survey CopySurvey) (verdicts []LossReport) {
 	state := survey.Latest
 	if state == nil {
 		return nil
@@ -144,9 +144,9 @@ func describeCopy(node string, c shard.KnownCopy) api.ShardCopy {
 		Users: c.Users, WitnessedLSN: c.Suffix.LSN}
 }
 
-func describeLoss(survey CopySurvey, s int, copies []shard.KnownCopy, loss shard.Loss) Verdict {
+func describeLoss(survey CopySurvey, s int, copies []shard.KnownCopy, loss shard.Loss) LossReport {
 	learner := shard.LearnerOf(&shard.Topology{Learners: survey.Latest.Learners}, s)
-	v := Verdict{LostShard: api.LostShard{Shard: s, Remedy: string(loss.Remedy)}, view: survey.Latest.Views[s]}
+	v := LossReport{LostShard: api.LostShard{Shard: s, Remedy: string(loss.Remedy)}, view: survey.Latest.Views[s]}
 
 	for node, c := range copies {
 		described := describeCopy(survey.reports[node].route.Name, c)
@@ -182,7 +182,7 @@ func describeLoss(survey CopySurvey, s int, copies []shard.KnownCopy, loss shard
 }
 
 // risksLastWritesOnly reports whether the chosen copy would be complete if it were not doubtful (rule R102).
-func risksLastWritesOnly(v Verdict) bool {
+func risksLastWritesOnly(v LossReport) bool {
 	if v.Keep == nil || v.Keep.Node != v.doubtful || v.Keep.Store != "" {
 		return false
 	}
@@ -209,10 +209,10 @@ func minLostWrites(s api.LostShard) uint64 {
 
 // AcceptLoss lets each requested shard continue from the copy that loses least, where that is possible online, and
 // says what to do about the others. survey.Latest must be set.
-func AcceptLoss(survey CopySurvey, verdicts []Verdict, request api.LossRequest) api.LossResult {
+func AcceptLoss(survey CopySurvey, verdicts []LossReport, request api.LossRequest) api.LossResult {
 	result := api.LossResult{Shards: []api.LostShard{}, Next: []string{}, Notes: []string{}}
 
-	var requested []Verdict
+	var requested []LossReport
 	var unresolved []int
 	for _, v := range verdicts {
 		if len(request.Shards) > 0 && !slices.Contains(request.Shards, v.Shard) {
@@ -282,6 +282,6 @@ func AcceptLoss(survey CopySurvey, verdicts []Verdict, request api.LossRequest) 
 }
 
 // isOnline reports whether a running cluster with the given protocol version can carry out a verdict's remedy.
-func isOnline(v Verdict, version uint64) bool {
+func isOnline(v LossReport, version uint64) bool {
 	return (v.choice.Remedy == shard.Promote || v.choice.Remedy == spare.Revive) && version >= shard.RecoverySince
 }

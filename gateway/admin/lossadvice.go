@@ -33,7 +33,7 @@ func CopySilence(survey CopySurvey) string {
 }
 
 // lossFindings returns the advice for those of the shards that have a verdict. Nothing else advises accepting a loss.
-func lossFindings(survey CopySurvey, verdicts []Verdict, shards []int) (findings []api.Finding) {
+func lossFindings(survey CopySurvey, verdicts []LossReport, shards []int) (findings []api.Finding) {
 	groups := map[api.Finding][]string{}
 	for _, v := range verdicts {
 		if !slices.Contains(shards, v.Shard) {
@@ -69,7 +69,7 @@ func lossFindings(survey CopySurvey, verdicts []Verdict, shards []int) (findings
 }
 
 // lossAction returns the advice for the verdict v, which is one of all. version is the active protocol version.
-func lossAction(v Verdict, all []Verdict, version uint64) string {
+func lossAction(v LossReport, all []LossReport, version uint64) string {
 	const offline = "stop %s, run `tandem-node accept-loss --data DIR %s--dry-run` on its directory, run it again " +
 		"without --dry-run, and start it"
 
@@ -101,7 +101,7 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 			"shards, and check the status again"
 	case len(v.silent) > 0:
 		return condition + "use an empty directory, and check the status again"
-	case remedy == shard.Await && !slices.ContainsFunc(all, func(other Verdict) bool { return other.choice.Best != nil }):
+	case remedy == shard.Await && !slices.ContainsFunc(all, func(other LossReport) bool { return other.choice.Best != nil }):
 		return condition + "give any node whose store was replaced or left out an empty directory, and keep the former " +
 			"one, whose users `tandem-node export DIR FILE` reads. Wait until one of the new stores has joined, and " +
 			"check the status again"
@@ -116,7 +116,7 @@ func lossAction(v Verdict, all []Verdict, version uint64) string {
 }
 
 // lossCondition returns what to try before a verdict's remedy, as the start of a sentence.
-func lossCondition(v Verdict) (condition string) {
+func lossCondition(v LossReport) (condition string) {
 	if v.choice.Obstacle != "" {
 		condition = exportAdvice(v, shell.Word(v.best.Store))
 	}
@@ -144,7 +144,7 @@ func lossCondition(v Verdict) (condition string) {
 }
 
 // absentWith returns the absent nodes that have a copy of the given health.
-func absentWith(v Verdict, health shard.CopyHealth) (names []string) {
+func absentWith(v LossReport, health shard.CopyHealth) (names []string) {
 	for _, c := range v.Copies {
 		if c.Health == string(health) && slices.Contains(v.Absent, c.Node) && !slices.Contains(names, c.Node) {
 			names = append(names, c.Node)

@@ -30,7 +30,7 @@ func spareStores(survey CopySurvey, all *spare.Survey) (stores []spare.Store) {
 }
 
 // describeSpares adds the copies in spare stores to a verdict.
-func describeSpares(survey CopySurvey, all *spare.Survey, v Verdict, choice spare.Choice) Verdict {
+func describeSpares(survey CopySurvey, all *spare.Survey, v LossReport, choice spare.Choice) LossReport {
 	v.choice = choice
 
 	for i, store := range all.Stores {
@@ -68,7 +68,7 @@ func describeSpares(survey CopySurvey, all *spare.Survey, v Verdict, choice spar
 }
 
 // whyNotYet says why a request must not revive a store, or returns "". Each revival was judged as the only one.
-func whyNotYet(survey CopySurvey, store *spare.Store, all, requested []Verdict,
+func whyNotYet(survey CopySurvey, store *spare.Store, all, requested []LossReport,
 	revivals map[*spare.Store]textapi.ChangeResult) string {
 	if time.Since(survey.start) > changeWindow {
 		return outOfTime
@@ -78,7 +78,7 @@ func whyNotYet(survey CopySurvey, store *spare.Store, all, requested []Verdict,
 	}
 
 	for _, v := range all {
-		accepted := slices.ContainsFunc(requested, func(r Verdict) bool { return r.Shard == v.Shard && r.Accepted })
+		accepted := slices.ContainsFunc(requested, func(r LossReport) bool { return r.Shard == v.Shard && r.Accepted })
 		if v.choice.Best == store && v.choice.PromoteFirst && !accepted {
 			return fmt.Sprintf("its store would also lead shard %d, so accept both losses in one command", v.Shard)
 		}
@@ -87,7 +87,7 @@ func whyNotYet(survey CopySurvey, store *spare.Store, all, requested []Verdict,
 	return ""
 }
 
-func reviveCommand(v Verdict) string {
+func reviveCommand(v LossReport) string {
 	name := path.Base(v.choice.Best.Path)
 	if v.choice.Best.Running {
 		name = "."
@@ -97,7 +97,7 @@ func reviveCommand(v Verdict) string {
 }
 
 // exportAdvice says how to save the users of a best copy that cannot lead. store is its path, quoted for a shell.
-func exportAdvice(v Verdict, store string) string {
+func exportAdvice(v LossReport, store string) string {
 	export := "run `tandem-node export --shards " + theShards + " " + store + " FILE`"
 	if v.choice.Best.Running {
 		export = "stop it, " + export + ", keep that directory, and give the node an empty one unless it was drained"

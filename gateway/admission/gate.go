@@ -38,7 +38,7 @@ const minLaneNodes = shard.MaxGrownNodes + 1 // one extra, because a replacement
 var (
 	classNames = [admit.Classes]string{admit.Read: "read", admit.Write: "write", admit.Large: "large",
 		admit.Lines: "lines", admit.List: "list", admit.Batch: "batch", admit.Lookup: "lookup"}
-	rejectionNames = map[admit.Verdict]string{admit.Late: "late", admit.Full: "full", admit.Expired: "expired",
+	rejectionNames = map[admit.Decision]string{admit.Late: "late", admit.Full: "full", admit.Expired: "expired",
 		admit.Hold: "held"}
 )
 
@@ -95,10 +95,10 @@ func Snapshot(g *Gate) admit.Gate {
 
 // Pass records whether the gate started or rejected a request, or a group of a batch's lines.
 type Pass struct {
-	Ticket  admit.Ticket // without its Patience, if the gate was overloaded
-	Verdict admit.Verdict
-	Started int64 // when the work started, in ns on the boot-time clock; 0 if it is not running
-	reply   chan decision
+	Ticket   admit.Ticket // without its Patience, if the gate was overloaded
+	Decision admit.Decision
+	Started  int64 // when the work started, in ns on the boot-time clock; 0 if it is not running
+	reply    chan decision
 }
 
 // Recycle returns an unused pass with the memory of p, whose work must have left.
@@ -135,7 +135,7 @@ func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 		}
 	}
 
-	*p = Pass{Ticket: t, Verdict: d.verdict, reply: p.reply}
+	*p = Pass{Ticket: t, Decision: d.verdict, reply: p.reply}
 	if d.verdict == admit.Start {
 		p.Started = d.at
 		return true
@@ -152,7 +152,7 @@ func isOverloaded(g *Gate, reply chan decision) bool {
 }
 
 // awaitTurn returns the verdict on a queued ticket. It withdraws the ticket if maxWait passes or r is canceled first.
-func awaitTurn(g *Gate, t admit.Ticket, reply chan decision, maxWait time.Duration, r *http.Request) admit.Verdict {
+func awaitTurn(g *Gate, t admit.Ticket, reply chan decision, maxWait time.Duration, r *http.Request) admit.Decision {
 	select {
 	case d := <-reply:
 		return d.verdict
@@ -165,7 +165,7 @@ func awaitTurn(g *Gate, t admit.Ticket, reply chan decision, maxWait time.Durati
 }
 
 // countRejection counts rejected work in the metrics.
-func countRejection(g *Gate, class admit.Class, verdict admit.Verdict) {
+func countRejection(g *Gate, class admit.Class, verdict admit.Decision) {
 	limit := "active"
 	if verdict != admit.Late && class == admit.Large {
 		limit = "large"

@@ -17,23 +17,23 @@ func TestAReloadCanShortenTheDeadline(t *testing.T) {
 
 	var pass Pass
 	if !Enter(g, &pass, admit.Ticket{Cost: 1, Deadline: host.Clock() + int64(time.Hour)}, &http.Request{}) {
-		t.Errorf("got the verdict %d", pass.Verdict)
+		t.Errorf("got the verdict %d", pass.Decision)
 	}
 }
 
 func TestALateRequestWaitsForTheBacklogBehindIt(t *testing.T) {
 	const deadline = int64(time.Second)
 
-	for behind, want := range map[int]admit.Verdict{0: admit.Start, 100: admit.Late} {
+	for behind, want := range map[int]admit.Decision{0: admit.Start, 100: admit.Late} {
 		intake := &Intake{tokens: make(chan intakeToken)}
 		g := NewGate(Config{MaxRequests: 100, Deadline: time.Duration(deadline), Intake: intake}, metrics.New())
 		late := admit.Ticket{Cost: 1, Deadline: host.Clock(), Patience: int64(time.Hour)}
 
-		verdict := make(chan admit.Verdict)
+		verdict := make(chan admit.Decision)
 		go func() {
 			var pass Pass
 			Enter(g, &pass, late, &http.Request{})
-			verdict <- pass.Verdict
+			verdict <- pass.Decision
 		}()
 
 		select {

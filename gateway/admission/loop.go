@@ -39,7 +39,7 @@ const (
 
 // decision is the reply to a message. Its times are in ns on the boot-time clock.
 type decision struct {
-	verdict     admit.Verdict
+	verdict     admit.Decision
 	at, startBy int64
 	hasRoom     bool // for hold and retry
 	overloaded  bool // for arrive and askOverload
@@ -139,7 +139,7 @@ func onArrive(s *gateState, m *message, now int64) {
 func wakeQueued(s *gateState, now int64) {
 	for s.gate.Queued != [admit.Classes]int{} {
 		var waiter admit.Waiter
-		var verdict admit.Verdict
+		var verdict admit.Decision
 		s.gate, waiter, verdict = admit.Next(s.gate, now)
 		if verdict == admit.Wait {
 			return

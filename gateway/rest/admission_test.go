@@ -226,11 +226,11 @@ func TestAnImmediateRetryIsHeld(t *testing.T) {
 		request := httptest.NewRequest("GET", "/api/user/a", nil)
 		peer := &admission.Peer{}
 
-		for _, want := range []admit.Verdict{admit.Late, admit.Hold} {
+		for _, want := range []admit.Decision{admit.Late, admit.Hold} {
 			c := &call{req: request, pathID: "a", workspace: &workspace{peer: peer}}
 			began := time.Now()
-			if a := overdue(r.service, c); a.status != 503 || c.pass.Verdict != want {
-				t.Errorf("status %d, verdict %d, expected %d", a.status, c.pass.Verdict, want)
+			if a := overdue(r.service, c); a.status != 503 || c.pass.Decision != want {
+				t.Errorf("status %d, verdict %d, expected %d", a.status, c.pass.Decision, want)
 			}
 			if want == admit.Hold && time.Since(began) < admit.ReleaseEvery {
 				t.Error("it was not held")
@@ -274,7 +274,7 @@ func TestTheRetryBudgetSparesFailover(t *testing.T) {
 	}
 
 	arrived := make(chan struct{}, 4)
-	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		arrived <- struct{}{}
 		return fake.Silent, nil
 	})

@@ -93,10 +93,10 @@ func admitted(h handler) handler {
 		defer admission.Leave(service.Gate, &c.pass)
 		resp := h(service, c)
 
-		// Remember a rejection (any verdict above Wait), to detect a client that retries on this connection without
+		// Remember a rejection (any decision above Wait), to detect a client that retries on this connection without
 		// waiting.
-		remember := c.pass.Verdict > admit.Wait
-		if c.pass.Verdict == admit.Hold {
+		remember := c.pass.Decision > admit.Wait
+		if c.pass.Decision == admit.Hold {
 			hasRoom := admission.Hold(service.Gate)
 			// Pass through the Intake again, so that admitted requests run first: thousands of delayed rejections can
 			// be released at once.
@@ -131,7 +131,7 @@ func newRejection(reason string) *response {
 // rejectionFor returns the response to a request that the gate has rejected.
 func rejectionFor(pass *admission.Pass) *response {
 	switch {
-	case pass.Verdict == admit.Late:
+	case pass.Decision == admit.Late:
 		return tooLate
 	case pass.Ticket.Class == admit.Large:
 		return tooManyLarge

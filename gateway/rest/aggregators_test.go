@@ -179,7 +179,7 @@ func TestReadsFallBackToTheShard(t *testing.T) {
 func TestLateOrDisconnectedAggregatorServesIfTheShardFails(t *testing.T) {
 	r := newAggregatorRig(t, 300*time.Millisecond)
 	for _, node := range r.nodes {
-		node.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+		node.SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
 	}
 
 	r.set(mockReply{status: 200, delay: 60 * time.Millisecond})

@@ -162,7 +162,7 @@ func TestLinesAreRetried(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	lock, seen := sync.Mutex{}, map[wire.RequestID]int{}
 	for _, n := range r.nodes {
-		n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		n.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			lock.Lock()
 			defer lock.Unlock()
 			if seen[m.Request]++; seen[m.Request] > 1 {
@@ -221,7 +221,7 @@ func TestStalledUserDoesNotBlockOtherLines(t *testing.T) {
 	lines = append(lines, `{"op":"create","user":`+strings.Replace(ada, "13AE742", "other", 1)+`}`)
 	for _, lost := range []bool{false, true} {
 		for _, n := range r.nodes {
-			n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			n.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 				if m.Record.ID == "other" {
 					others.Store(true)
 				}
@@ -275,7 +275,7 @@ func TestLongLinesCostMore(t *testing.T) {
 			strings.Repeat("a", 7*bytesPerCost)))
 	}
 	for _, n := range r.nodes {
-		n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+		n.SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
 	}
 	r.batch(lines...)
 	asked := map[string]bool{}
@@ -317,7 +317,7 @@ func TestBusyShardDoesNotBlockOtherLines(t *testing.T) {
 		}
 	}
 	for _, n := range r.nodes {
-		n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		n.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Shard%12 != 0 {
 				others.Add(-1)
 			} else if others.Load() > 0 {

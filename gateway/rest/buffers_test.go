@@ -26,7 +26,7 @@ func TestAPageOfMoreThanWasCounted(t *testing.T) {
 	r := newRig(t, ample, ample/4)
 	r.store.Fill(300)
 	for _, n := range r.nodes {
-		n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		n.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind != wire.Count {
 				return fake.Respond, nil
 			}

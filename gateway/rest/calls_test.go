@@ -32,10 +32,10 @@ func writesSeen(r *rig) []*wire.Message {
 	return all
 }
 
-// once returns a hook that applies a verdict to the first write only.
-func once(v fake.Verdict, applied func(m *wire.Message)) fake.Hook {
+// once returns a hook that applies an action to the first write only.
+func once(v fake.Action, applied func(m *wire.Message)) fake.Hook {
 	var done atomic.Bool // atomic, because each connection calls the hook from its own goroutine
-	return func(m *wire.Message) (fake.Verdict, *wire.Message) {
+	return func(m *wire.Message) (fake.Action, *wire.Message) {
 		if m.Kind != wire.Write || done.Swap(true) {
 			return fake.Respond, nil
 		}
@@ -47,7 +47,7 @@ func once(v fake.Verdict, applied func(m *wire.Message)) fake.Hook {
 // TestRetryKeepsTheRequestID covers first attempts that were applied and ones that were not.
 func TestRetryKeepsTheRequestID(t *testing.T) {
 	for name, c := range map[string]struct {
-		what fake.Verdict
+		what fake.Action
 		done bool // the first attempt is applied, but its response is lost
 	}{"broken": {fake.HangUp, false}, "broken when done": {fake.HangUp, true}, "silent": {fake.Silent, false},
 		"silent when done": {fake.Silent, true}, "not leader": {fake.Reject, false}} {
@@ -92,7 +92,7 @@ func TestPersistentRejectionIsReported(t *testing.T) {
 	id := r.idLedBy(2, "w")
 	for code, text := range map[wire.Code]string{wire.Unavailable: "the backup db-0 cannot be reached",
 		wire.Disk: "no space left on device", wire.Busy: "too many"} {
-		r.nodes[2].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+		r.nodes[2].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 			return fake.Reject, &wire.Message{Kind: wire.Error, Code: code, Text: text}
 		})
 		got := r.Must(503, "PUT", "/api/user/", `{"id":"`+id+`"}`)
@@ -103,7 +103,7 @@ func TestPersistentRejectionIsReported(t *testing.T) {
 			t.Errorf("code %d: %d tries within the deadline", code, tries)
 		}
 	}
-	r.nodes[2].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[2].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.BadRequest, Text: "expected something else"}
 	})
 	if got := r.Must(500, "GET", "/api/user/"+id, ""); !strings.Contains(got.Body, "expected something else") {
@@ -114,7 +114,7 @@ func TestPersistentRejectionIsReported(t *testing.T) {
 func TestUncertainWriteIsReported(t *testing.T) {
 	r := newRig(t, brief, 200*time.Millisecond)
 	id := r.idLedBy(0, "w")
-	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+	r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
 	got := r.Must(503, "DELETE", "/api/user/"+id, "")
 	if !hasCode(got.Body, "uncertain") || !strings.Contains(got.Body, "may have been applied") || !strings.Contains(got.Body, "db-0") ||
 		!strings.Contains(got.Body, router.ErrDeadline.Error()) {
@@ -142,7 +142,7 @@ func TestUncertainWriteIsReported(t *testing.T) {
 func TestLateResponseCounts(t *testing.T) {
 	r := newRig(t, ample, 20*time.Millisecond)
 	r.store.Fill(50)
-	slow := func(*wire.Message) (fake.Verdict, *wire.Message) {
+	slow := func(*wire.Message) (fake.Action, *wire.Message) {
 		time.Sleep(60 * time.Millisecond)
 		return fake.Respond, nil
 	}
@@ -157,7 +157,7 @@ func TestLateResponseCounts(t *testing.T) {
 func TestADeadNodeBlocksNobody(t *testing.T) {
 	r := newRig(t, time.Second, 50*time.Millisecond)
 	dead, well := r.idLedBy(0, "d"), r.idLedBy(1, "w")
-	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+	r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
 	ended := make(chan int, 64)
 	for range cap(ended) {
 		go func() { ended <- r.Do("GET", "/api/user/"+dead, "").Status }()

@@ -50,7 +50,7 @@ func TestCountsAfterUnannouncedFailover(t *testing.T) {
 				case "deaf":
 					r.nodes[dead].SetDeaf(true)
 				case "silent":
-					r.nodes[dead].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+					r.nodes[dead].SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
 				case "gone":
 					r.nodes[dead].Stop()
 				}
@@ -74,7 +74,7 @@ func TestACountWaitsForTheFailover(t *testing.T) {
 	r.nodes[1].SetDeaf(true)
 	refusals := make(chan struct{}, 1000)
 	for _, n := range []*fake.Node{r.nodes[0], r.nodes[2]} {
-		n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+		n.SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 			refusals <- struct{}{}
 			return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "a failover is under way"}
 		})
@@ -136,7 +136,7 @@ func TestCountsOfANodeThatItsPeersCannotReach(t *testing.T) {
 		})
 		r.nodes[lone].SendViews(r.store.Current())
 		r.awaitViews()
-		noLease := func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		noLease := func(m *wire.Message) (fake.Action, *wire.Message) {
 			asked := m.Set
 			if m.Kind == wire.List {
 				asked = []uint64{m.Shard}

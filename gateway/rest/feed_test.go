@@ -188,7 +188,7 @@ func TestFeedSkipsUnavailableShards(t *testing.T) {
 		r.store.Respond(r.nodes[s%3].Name, &wire.Message{Kind: wire.Write, Op: wire.Create, Shard: uint64(s),
 			Request: wire.RequestID{id[0]}, Record: wire.Record{ID: id}})
 	}
-	reject := func(*wire.Message) (fake.Verdict, *wire.Message) {
+	reject := func(*wire.Message) (fake.Action, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Busy, Text: "busy"}
 	}
 

@@ -36,7 +36,7 @@ func (r *rig) sent(kind wire.Kind) (n int) {
 
 // rejectWith returns a hook that rejects the frames of the given kinds.
 func rejectWith(code wire.Code, text string, kinds ...wire.Kind) fake.Hook {
-	return func(m *wire.Message) (fake.Verdict, *wire.Message) {
+	return func(m *wire.Message) (fake.Action, *wire.Message) {
 		if slices.Contains(kinds, m.Kind) {
 			return fake.Reject, &wire.Message{Kind: wire.Error, Code: code, Text: text}
 		}

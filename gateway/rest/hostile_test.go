@@ -14,7 +14,7 @@ import (
 
 // always overrides the response to all requests of one kind.
 func always(kind wire.Kind, what func(m *wire.Message) *wire.Message) fake.Hook {
-	return func(m *wire.Message) (fake.Verdict, *wire.Message) {
+	return func(m *wire.Message) (fake.Action, *wire.Message) {
 		if m.Kind != kind {
 			return fake.Respond, nil
 		}
@@ -110,7 +110,7 @@ func TestNoInsertPushesAUserOutOfAWalk(t *testing.T) {
 	r.store.Fill(300)
 	before := r.everyone()
 	for _, n := range r.nodes {
-		n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		n.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind == wire.List {
 				r.store.Mutex.Lock()
 				defer r.store.Mutex.Unlock()
@@ -142,7 +142,7 @@ func TestWalkSkipsEmptiedShards(t *testing.T) {
 		r := newRig(t, ample, ample/2)
 		r.store.Fill(300)
 		for _, n := range r.nodes {
-			n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			n.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 				if m.Kind == wire.List {
 					r.store.Mutex.Lock()
 					defer r.store.Mutex.Unlock()
@@ -193,7 +193,7 @@ func TestTruncatedAttemptHidesNoError(t *testing.T) {
 	r := newRig(t, time.Second, ample)
 	id := r.idLedBy(0, "w")
 	asked := make(chan struct{}, 1)
-	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		select {
 		case asked <- struct{}{}:
 			return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "the true reason"}

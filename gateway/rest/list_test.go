@@ -156,9 +156,9 @@ func TestOneNodeDown(t *testing.T) {
 					r.nodes[i].Stop()
 					r.await(i, false)
 				case "silent":
-					r.nodes[i].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+					r.nodes[i].SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
 				case "refuses":
-					r.nodes[i].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+					r.nodes[i].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 						return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "not now"}
 					})
 				}
@@ -194,7 +194,7 @@ func TestTransientFailureOfAllNodes(t *testing.T) {
 	r.store.Fill(20)
 	for _, n := range r.nodes {
 		var asked atomic.Int64 // atomic, because each connection calls the hook from its own goroutine
-		n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+		n.SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 			if asked.Add(1) <= 2 {
 				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "not yet"}
 			}

@@ -40,12 +40,12 @@ func (r *rig) hookAll(h fake.Hook) {
 	}
 }
 
-func respondSlowly(*wire.Message) (fake.Verdict, *wire.Message) {
+func respondSlowly(*wire.Message) (fake.Action, *wire.Message) {
 	time.Sleep(stall)
 	return fake.Respond, nil
 }
 
-func lackLease(*wire.Message) (fake.Verdict, *wire.Message) {
+func lackLease(*wire.Message) (fake.Action, *wire.Message) {
 	return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "no lease"}
 }
 

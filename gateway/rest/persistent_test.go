@@ -16,7 +16,7 @@ import (
 // a few more queries, because it retries with smaller groups of shards.
 func TestHopelessRequestsFailFast(t *testing.T) {
 	t.Parallel()
-	stuckHere := func(*wire.Message) (fake.Verdict, *wire.Message) {
+	stuckHere := func(*wire.Message) (fake.Action, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Stuck, Text: "no lease from db-9"}
 	}
 	for name, away := range map[string]bool{"both stuck": false, "one stuck, one away": true} {

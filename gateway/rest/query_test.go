@@ -35,7 +35,7 @@ func TestAScanIsCompleteOrFails(t *testing.T) {
 	// Each node in turn fails in the middle of a scan, and then all do.
 	var frames, failing atomic.Int64
 	for i, node := range r.nodes {
-		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		node.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind == wire.Search && failing.Load()>>i&1 == 1 && frames.Add(1) > 3 {
 				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Stuck, Text: "corrupt"}
 			}
@@ -74,7 +74,7 @@ func TestAScanGoesOnBesideASlowNode(t *testing.T) {
 	var others atomic.Int64
 	wentOn := make(chan struct{})
 	for _, node := range r.nodes {
-		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		node.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind != wire.Search {
 				return fake.Respond, nil
 			}
@@ -98,7 +98,7 @@ func TestAScanGoesOnBesideASlowNode(t *testing.T) {
 // scanForever makes every shard endless.
 func (r *rig) scanForever() {
 	for _, node := range r.nodes {
-		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		node.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind != wire.Search {
 				return fake.Respond, nil
 			}

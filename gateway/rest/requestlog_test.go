@@ -73,7 +73,7 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 		uuid.Validate(write) != nil || spent["new_view"].(float64) <= 0 || sum != line["took"] {
 		t.Errorf("found %v", line)
 	}
-	r.nodes[1].SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[1].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Times: []uint64{1, 2, 3, 4}}
 	})
 	spent, _ = logOf(t, r, 0, get())[0]["spent"].(map[string]any)
@@ -92,7 +92,7 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 func TestAFailedRequestIsLoggedOnce(t *testing.T) {
 	r := newRig(t, brief, 50*time.Millisecond)
 	for _, n := range r.nodes {
-		n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+		n.SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
 	}
 	for _, slow := range []time.Duration{0, time.Hour} {
 		lines := logOf(t, r, slow, httptest.NewRequest("GET", "/api/user/x", nil))

@@ -77,7 +77,7 @@ func TestSearchContinuesAtTheOtherReplica(t *testing.T) {
 
 	for failing, node := range r.nodes {
 		var frames atomic.Int64
-		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		node.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind == wire.Search && frames.Add(1) > 1 {
 				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Disk, Text: "read error"}
 			}
@@ -95,7 +95,7 @@ func TestSearchFailsRatherThanSkipAShard(t *testing.T) {
 	r := newRig(t, ample, ample/4)
 	r.fillForSearch()
 	for _, node := range r.nodes {
-		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		node.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind == wire.Search && m.Shard == 9 {
 				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Stuck, Text: "shard 9 is corrupt"}
 			}

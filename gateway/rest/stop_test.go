@@ -26,7 +26,7 @@ func TestTheFrontStops(t *testing.T) {
 	r := newRig(t, ample, ample/2)
 	began, goOn := make(chan struct{}, 4), make(chan struct{})
 	for _, n := range r.nodes {
-		n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		n.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind == wire.Get {
 				began <- struct{}{}
 				<-goOn

@@ -380,7 +380,7 @@ func TestWriteFollowsItsShardToAnotherPair(t *testing.T) {
 	r.announce(nil)
 	r.await(3, true)
 
-	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		r.store.SetViews(func(_ int, v shard.View) shard.View { return shard.View{Leader: 3, Backup: 2, InSync: true} })
 		r.nodes[2].SendViews(r.store.Current())
 		return fake.Silent, nil
@@ -406,7 +406,7 @@ func (r *resizingRig) cutOverAt(kind wire.Kind) fake.Hook {
 			return v
 		})
 	})
-	return func(m *wire.Message) (fake.Verdict, *wire.Message) {
+	return func(m *wire.Message) (fake.Action, *wire.Message) {
 		if m.Kind == kind {
 			once()
 		}
@@ -427,7 +427,7 @@ func TestCountsAndListsSurviveACutover(t *testing.T) {
 		r.nodes[2].Stop()
 		r.await(2, false)
 		rejections := 0
-		r.nodes[0].SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		r.nodes[0].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			r.nodes[0].Mutex.Lock()
 			defer r.nodes[0].Mutex.Unlock()
 			if m.Kind == wire.Count && slices.Contains(m.Set, 0) && rejections < 2 {
@@ -437,7 +437,7 @@ func TestCountsAndListsSurviveACutover(t *testing.T) {
 			return fake.Respond, nil
 		})
 		cutOver := r.cutOverAt(kind)
-		r.nodes[1].SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		r.nodes[1].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind == wire.List || slices.Contains(m.Set, 0) {
 				return cutOver(m)
 			}

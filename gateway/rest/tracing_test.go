@@ -159,7 +159,7 @@ func TestTracesReachACollector(t *testing.T) {
 	w.Router = &nodes
 	w.Traces = traces
 	id := r.idLedBy(1, "t")
-	r.nodes[1].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[1].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Times: []uint64{0, 0, 3, 4}}
 	})
 	request := httptest.NewRequest("GET", "/api/user/"+id, nil)

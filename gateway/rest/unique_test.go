@@ -295,7 +295,7 @@ func TestAScanDuringACheckNeverMisleadsALogin(t *testing.T) {
 	// From now on, a scan ends right after the user's shard.
 	last, _ := shard.ShardOf(r.store.Layout, "a")
 	for _, node := range r.nodes {
-		node.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		node.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind == wire.Search && m.Shard > uint64(last) {
 				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Disk, Text: "read error"}
 			}

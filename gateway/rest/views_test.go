@@ -122,11 +122,11 @@ func TestBothReplicasDown(t *testing.T) {
 				case "deaf":
 					n.SetDeaf(true)
 				case "silent":
-					n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+					n.SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
 				case "gone":
 					n.Stop()
 				case "not leader":
-					n.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+					n.SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 						return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.NotLeader, Text: "who knows"}
 					})
 				}
@@ -156,7 +156,7 @@ func TestUnresponsiveNodeGetsFewAttempts(t *testing.T) {
 	id := r.idLedBy(1, "v")
 	leader, _ := r.replicas(id)
 	// The leader still responds to pings, so its connections stay open.
-	leader.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) { return fake.Silent, nil })
+	leader.SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
 	r.Must(503, "GET", "/api/user/"+id, "")
 	if n := len(leader.Requests()); n != router.MaxAttemptsPerNode {
 		t.Errorf("it was asked %d times", n)
@@ -170,11 +170,11 @@ func TestEarlierAttemptsOutcomeCounts(t *testing.T) {
 	id := r.idLedBy(0, "v")
 	leader, backup := r.replicas(id)
 	asked := make(chan struct{}, 100)
-	leader.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+	leader.SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		<-asked // the backup was tried, so the first attempt has been abandoned
 		return fake.Respond, nil
 	})
-	backup.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+	backup.SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		asked <- struct{}{}
 		return fake.Silent, nil
 	})

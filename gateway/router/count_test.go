@@ -46,7 +46,7 @@ func TestExclude(t *testing.T) {
 func TestCountReturnsToAnUnresponsiveNodeIfItsPeerIsStuck(t *testing.T) {
 	r := newUniqueRig(t, ample)
 	r.store.Fill(100)
-	r.nodes[1].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[1].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Stuck, Text: "corrupt"}
 	})
 	excluded := NewExclusions()

@@ -186,7 +186,7 @@ func testFailover(t *testing.T, how string, notified bool) {
 		}
 		id = "v" + strconv.Itoa(i)
 	}
-	leader.SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+	leader.SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		switch how {
 		case "deaf":
 			leader.SetDeaf(true)
@@ -199,7 +199,7 @@ func testFailover(t *testing.T, how string, notified bool) {
 		return fake.Silent, nil
 	})
 	var attempts atomic.Int64
-	backup.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+	backup.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 		switch attempts.Add(1) {
 		case 1:
 			return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.NotLeader, Text: "not yet"}

@@ -37,7 +37,7 @@ func TestReservationsAreRequestedTogether(t *testing.T) {
 	var arrived sync.WaitGroup
 	for _, n := range r.nodes {
 		arrived.Add(1)
-		n.SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+		n.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Op == wire.Reserve {
 				arrived.Done()
 				arrived.Wait()
@@ -52,7 +52,7 @@ func TestReservationsAreRequestedTogether(t *testing.T) {
 func TestAFailedReservationLeavesNoDoubt(t *testing.T) {
 	r := newUniqueRig(t, ample)
 	op := r.withLogins(r.ada)
-	r.nodes[2].SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[2].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 		if m.Op != wire.Reserve {
 			return fake.Respond, nil
 		}

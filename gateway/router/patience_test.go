@@ -106,7 +106,7 @@ func TestOnlyALateQueryGetsLongAttempts(t *testing.T) {
 func TestALateCountReturnsToAnUnresponsiveNode(t *testing.T) {
 	r := newUniqueRig(t, ample)
 	r.store.Fill(100)
-	r.nodes[1].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[1].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "no lease"}
 	})
 	excluded := NewExclusions()

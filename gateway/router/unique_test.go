@@ -104,7 +104,7 @@ func TestALateReplyToAnEarlierStepIsIgnored(t *testing.T) {
 	writing := make(chan struct{})
 	var reserved, written atomic.Bool
 
-	r.nodes[0].SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[0].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 		if m.Op != wire.Reserve || reserved.Swap(true) {
 			return fake.Respond, nil
 		}
@@ -112,7 +112,7 @@ func TestALateReplyToAnEarlierStepIsIgnored(t *testing.T) {
 		<-writing
 		return fake.Reject, response
 	})
-	r.nodes[1].SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[1].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 		if m.Op != wire.Create || written.Swap(true) {
 			return fake.Respond, nil
 		}
@@ -139,7 +139,7 @@ func TestAFailoverBetweenSteps(t *testing.T) {
 				r.store.SetViews(fake.Without(1))
 				r.nodes[2].SendViews(r.store.Current())
 			})
-			r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+			r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 				fail()
 				return fake.Respond, nil
 			})
@@ -160,7 +160,7 @@ func TestADeadlineBeforeTheUsersWriteLeavesNoDoubt(t *testing.T) {
 			if op == wire.Update {
 				r.must(wire.Created, r.write(wire.Create, r.ada, ""))
 			}
-			r.nodes[0].SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+			r.nodes[0].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 				r.store.Respond("db-0", m)
 				close(r.cancel)
 				return fake.Silent, nil
@@ -181,7 +181,7 @@ func TestADeadlineBeforeTheUsersWriteLeavesNoDoubt(t *testing.T) {
 
 func TestAnUnansweredUserWriteIsUncertain(t *testing.T) {
 	r := newUniqueRig(t, ample)
-	r.nodes[1].SetHook(func(m *wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[1].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 		r.store.Respond("db-1", m)
 		close(r.cancel)
 		return fake.Silent, nil
@@ -235,7 +235,7 @@ func TestALookupEndsWhenItsConstraintIsNoLongerVerified(t *testing.T) {
 	r.must(wire.Created, r.write(wire.Create, r.ada, r.email))
 
 	news := r.store.ChangeConstraints(shard.Constraint{Field: shard.EmailField, State: shard.Checking})
-	r.nodes[0].SetHook(func(*wire.Message) (fake.Verdict, *wire.Message) {
+	r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		r.nodes[2].Send(news)
 		return fake.Respond, nil
 	})

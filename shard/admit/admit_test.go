@@ -54,8 +54,8 @@ func (m *model) arrive(t Ticket) {
 	m.count++
 	j := &job{Ticket: t, number: m.count}
 
-	var verdict Verdict
-	switch m.gate, verdict, j.startBy = Arrive(m.gate, t, m.now); verdict {
+	var decision Decision
+	switch m.gate, decision, j.startBy = Arrive(m.gate, t, m.now); decision {
 	case Start:
 		m.start(j)
 	case Wait:
@@ -82,14 +82,14 @@ func (m *model) finish(done func(*job) bool) {
 		m.gate = Finish(m.gate, j.Ticket, m.now-j.started)
 
 		for {
-			gate, w, verdict := Next(m.gate, m.now)
-			if m.gate = gate; verdict == Wait {
+			gate, w, decision := Next(m.gate, m.now)
+			if m.gate = gate; decision == Wait {
 				break
 			}
 
 			at := slices.Index(m.waiting, w.Who.(*job))
 			m.waiting = slices.Delete(m.waiting, at, at+1)
-			if verdict == Start {
+			if decision == Start {
 				m.start(w.Who.(*job))
 			} else {
 				m.rejected++
@@ -343,19 +343,19 @@ func TestHoldTimeGrowsWithHeldRequestsAndEndsWithOverload(t *testing.T) {
 }
 
 func TestRejectionsBeyondTheBudgetAreHeld(t *testing.T) {
-	g, verdicts := newGate(10), map[Verdict]int{}
+	g, decisions := newGate(10), map[Decision]int{}
 	offer := func(n int, now int64) {
 		for range n {
-			var verdict Verdict
-			g, verdict, _ = Arrive(g, ticket(Write, 0, now-deadline), now)
-			verdicts[verdict]++
+			var decision Decision
+			g, decision, _ = Arrive(g, ticket(Write, 0, now-deadline), now)
+			decisions[decision]++
 		}
 	}
 
 	offer(rejectionBurst+30, deadline)
 	offer(30, deadline+10*rejectionEvery)
-	if verdicts[Late] != rejectionBurst+10 || verdicts[Hold] != 50 || g.Held != 50 {
-		t.Errorf("got verdicts %v and %d held, want rejectionBurst+10 Late, 50 Hold and 50 held", verdicts, g.Held)
+	if decisions[Late] != rejectionBurst+10 || decisions[Hold] != 50 || g.Held != 50 {
+		t.Errorf("got decisions %v and %d held, want rejectionBurst+10 Late, 50 Hold and 50 held", decisions, g.Held)
 	}
 }
 
@@ -365,16 +365,16 @@ func TestImmediateRetryIsHeldWhileManyAreHeld(t *testing.T) {
 	retry := ticket(Read, 0, 0)
 	retry.Impatient = true
 
-	if _, verdict, _ := Arrive(g, retry, 0); verdict != Hold {
-		t.Errorf("got verdict %d for an immediate retry, want Hold", verdict)
+	if _, decision, _ := Arrive(g, retry, 0); decision != Hold {
+		t.Errorf("got decision %d for an immediate retry, want Hold", decision)
 	}
-	if _, verdict, _ := Arrive(g, ticket(Read, 0, 0), 0); verdict != Start {
-		t.Errorf("got verdict %d for a new request, want Start", verdict)
+	if _, decision, _ := Arrive(g, ticket(Read, 0, 0), 0); decision != Start {
+		t.Errorf("got decision %d for a new request, want Start", decision)
 	}
 
 	g.holds.roomShare = minRoomShare
-	if _, verdict, _ := Arrive(g, retry, 0); verdict != Start {
-		t.Errorf("got verdict %d for an immediate retry after the overload, want Start", verdict)
+	if _, decision, _ := Arrive(g, retry, 0); decision != Start {
+		t.Errorf("got decision %d for an immediate retry after the overload, want Start", decision)
 	}
 }
 
@@ -382,21 +382,21 @@ func TestImmediateRetryIsServedIfThereIsRoom(t *testing.T) {
 	retry := ticket(Read, 0, 0)
 	retry.Impatient = true
 
-	if _, verdict, _ := Arrive(newGate(10), retry, ms); verdict != Start {
-		t.Errorf("got verdict %d at an idle gate, want Start", verdict)
+	if _, decision, _ := Arrive(newGate(10), retry, ms); decision != Start {
+		t.Errorf("got decision %d at an idle gate, want Start", decision)
 	}
-	if _, verdict, _ := Arrive(newGate(10), retry, 150*ms); verdict != Hold {
-		t.Errorf("got verdict %d for a retry that has already waited 150 ms, want Hold", verdict)
+	if _, decision, _ := Arrive(newGate(10), retry, 150*ms); decision != Hold {
+		t.Errorf("got decision %d for a retry that has already waited 150 ms, want Hold", decision)
 	}
 }
 
 func TestSustainedOverloadShortensQueue(t *testing.T) {
 	const now = 1000 * ms
-	for rejectedAt, want := range map[int64]Verdict{0: Start, now - deadline: Start, now - ms: Late} {
+	for rejectedAt, want := range map[int64]Decision{0: Start, now - deadline: Start, now - ms: Late} {
 		g := newGate(10)
 		g.lastRejected = rejectedAt
-		if _, verdict, _ := Arrive(g, ticket(Write, 0, now-150*ms), now); verdict != want {
-			t.Errorf("last rejection at %d ms: got verdict %d, want %d", rejectedAt/ms, verdict, want)
+		if _, decision, _ := Arrive(g, ticket(Write, 0, now-150*ms), now); decision != want {
+			t.Errorf("last rejection at %d ms: got decision %d, want %d", rejectedAt/ms, decision, want)
 		}
 	}
 }

@@ -100,14 +100,14 @@ func TestOnlyManyRejectionsProlongAnOverload(t *testing.T) {
 
 func TestARequestWithoutPatienceCostsOthersNone(t *testing.T) {
 	const now = 1000 * ms
-	g, verdict, _ := Arrive(newGate(1000), ticket(Write, 0, 0), now)
-	if verdict != Late {
-		t.Fatalf("got verdict %d without patience, want Late", verdict)
+	g, decision, _ := Arrive(newGate(1000), ticket(Write, 0, 0), now)
+	if decision != Late {
+		t.Fatalf("got decision %d without patience, want Late", decision)
 	}
 
 	retry := patientTicket(Write, 0, 0)
 	retry.Impatient = true
-	if _, verdict, _ = Arrive(g, retry, now); verdict != Start {
-		t.Errorf("got verdict %d with patience, want Start", verdict)
+	if _, decision, _ = Arrive(g, retry, now); decision != Start {
+		t.Errorf("got decision %d with patience, want Start", decision)
 	}
 }

@@ -101,22 +101,22 @@ func New(limits Limits) Gate {
 	return Gate{Limits: limits, lanes: make([]lane, Classes*limits.Nodes), retryCredit: maxRetryCredit}
 }
 
-// Verdict is the gate's decision about a ticket.
-type Verdict int
+// Decision is the gate's decision about a ticket.
+type Decision int
 
-// The verdicts. Late, Full, Expired and Hold are rejections.
+// The decisions. Late, Full, Expired and Hold are rejections.
 const (
-	Start   Verdict = iota // the work may start; call Finish when it is done
-	Wait                   // the work must queue; call Enqueue before any other function
-	Late                   // the request was already too old when the gateway read it
-	Full                   // the queue ahead of the work is too long
-	Expired                // the work was still queued at its latest start time
-	Hold                   // the rejection must be delayed; call EnqueueHeld, and reject when Release says so
+	Start   Decision = iota // the work may start; call Finish when it is done
+	Wait                    // the work must queue; call Enqueue before any other function
+	Late                    // the request was already too old when the gateway read it
+	Full                    // the queue ahead of the work is too long
+	Expired                 // the work was still queued at its latest start time
+	Hold                    // the rejection must be delayed; call EnqueueHeld, and reject when Release says so
 )
 
 // Arrive decides whether new work starts, queues or is rejected. startBy is the latest time at which the work may
 // start.
-func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
+func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Decision, startBy int64) {
 	l := laneOf(&g, t)
 	startBy = t.Deadline - reserve(t.Class, l.latency, g.Limits.Deadline)
 	age := now - (t.Deadline - g.Limits.Deadline)
@@ -148,8 +148,8 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 	rejecting := g.lastRejected != 0 && now-g.lastRejected < g.Limits.Deadline
 	standing := isSingle && rejecting && !patient && delay > g.Limits.Deadline/3
 	if slack < 0 || standing && wait == 0 {
-		verdict := reject(&g, &t, Late, now)
-		return g, verdict, startBy
+		decision := reject(&g, &t, Late, now)
+		return g, decision, startBy
 	}
 
 	if len(l.queue) == 0 && hasSlot(&g, l, t.Class) && hasShare(l, t.Cost, shareOf(&g, t.Class)) {
@@ -161,8 +161,8 @@ func Arrive(g Gate, t Ticket, now int64) (_ Gate, _ Verdict, startBy int64) {
 	case t.Class == Lines: // lines may always queue, because the limit on batches in flight bounds their number
 		return g, Wait, startBy
 	case wait > slack, standing, t.Class == Large && g.queuedBytes+t.Cost > g.Limits.Bytes:
-		verdict := reject(&g, &t, Full, now)
-		return g, verdict, startBy
+		decision := reject(&g, &t, Full, now)
+		return g, decision, startBy
 	}
 
 	return g, Wait, startBy
@@ -212,9 +212,9 @@ func Finish(g Gate, t Ticket, took int64) Gate {
 	return g
 }
 
-// Next removes a waiter from its queue and returns it with the verdict Start or Expired. It returns Wait if every
+// Next removes a waiter from its queue and returns it with the decision Start or Expired. It returns Wait if every
 // waiter must keep waiting. After Finish, call Next until it returns Wait. Lanes are served round-robin.
-func Next(g Gate, now int64) (Gate, Waiter, Verdict) {
+func Next(g Gate, now int64) (Gate, Waiter, Decision) {
 	if g.Queued == [Classes]int{} {
 		return g, Waiter{}, Wait
 	}

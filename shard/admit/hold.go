@@ -66,20 +66,20 @@ func IsImpatient(rejected, arrived int64) bool {
 // a long overload.
 func IsPardoned(random byte) bool { return random%16 == 0 }
 
-// mustHold reports whether to give an immediate retry the verdict Hold. delay is the time from the retry's arrival to
+// mustHold reports whether to give an immediate retry the decision Hold. delay is the time from the retry's arrival to
 // its predicted start.
 func mustHold(g *Gate, delay int64) bool {
 	crowded := g.Held >= crowd && g.holds.roomShare < minRoomShare
 	return g.Held < g.Limits.Held && (crowded || delay > g.Limits.Deadline/4)
 }
 
-// reject returns the verdict for work that is rejected on arrival. That is normally the given verdict, but is Hold if
+// reject returns the decision for work that is rejected on arrival. That is normally the given decision, but is Hold if
 // immediate rejections exceed their rate limit. The limit slows down the retries that IsImpatient cannot recognize,
 // because they arrive on new connections, on HTTP/2 streams or through proxies.
-func reject(g *Gate, t *Ticket, verdict Verdict, now int64) Verdict {
+func reject(g *Gate, t *Ticket, decision Decision, now int64) Decision {
 	noteRejection(g, t, now)
 	if t.Class == Lines || g.Held >= g.Limits.Held {
-		return verdict
+		return decision
 	}
 
 	due := max(g.rejectionsDue, now) + rejectionEvery
@@ -89,10 +89,10 @@ func reject(g *Gate, t *Ticket, verdict Verdict, now int64) Verdict {
 	}
 
 	g.rejectionsDue = due
-	return verdict
+	return decision
 }
 
-// EnqueueHeld queues a request that got the verdict Hold. The caller must then call Release every ReleaseEvery ns.
+// EnqueueHeld queues a request that got the decision Hold. The caller must then call Release every ReleaseEvery ns.
 func EnqueueHeld(g Gate, who any, now int64) Gate {
 	if len(g.holds.queue) == 0 {
 		g.holds = holds{}

@@ -32,18 +32,18 @@ func Eventually(holds func() bool) bool {
 	return true
 }
 
-// Verdict is a hook's decision about a request.
-type Verdict int
+// Action is what a hook has the node do with a request.
+type Action int
 
 const (
-	Respond Verdict = iota // respond like a real node
-	Silent                 // do not respond
-	HangUp                 // close the connection
-	Reject                 // respond with the hook's message
+	Respond Action = iota // respond like a real node
+	Silent                // do not respond
+	HangUp                // close the connection
+	Reject                // respond with the hook's message
 )
 
 // Hook intercepts the requests that a node receives. The message that it returns is used only with Reject.
-type Hook func(m *wire.Message) (Verdict, *wire.Message)
+type Hook func(m *wire.Message) (Action, *wire.Message)
 
 // Node is a fake node that speaks the wire protocol.
 type Node struct {
@@ -151,15 +151,15 @@ func (n *Node) Serve(conn net.Conn) {
 		}
 		n.Mutex.Unlock()
 
-		verdict := Respond
+		action := Respond
 		var response *wire.Message
 		if isRequest && hook != nil {
-			verdict, response = hook(m)
+			action, response = hook(m)
 		}
 		if deaf {
-			verdict = Silent
+			action = Silent
 		}
-		switch verdict {
+		switch action {
 		case Silent:
 			continue
 		case HangUp:
