@@ -5,19 +5,18 @@ import (
 
 	"tandem/node/bus"
 	"tandem/shard"
-	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/wire"
 	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 
-// admitFrame reports whether a frame can be handled. For a request, it first waits until the connection is below its
-// limit of requests in flight.
+// admitFrame applies back-pressure. A client's request takes a slot of conn.Slots, and keeps it until its response is
+// sent, so reading stops while too many requests are in flight. It returns false if the connection ends meanwhile.
 func admitFrame(conn *bus.Conn, m *wire.Message) bool {
-	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.Count || m.Kind == wire.List ||
-		m.Kind == wire.Changes || m.Kind == wire.CountBy || m.Kind == wire.ListBy || m.Kind == wire.Search {
-		select { // back-pressure: stop reading while too many requests are in flight
+	switch m.Kind {
+	case wire.Get, wire.Write, wire.Count, wire.CountBy, wire.List, wire.ListBy, wire.Search, wire.Changes:
+		select {
 		case conn.Slots <- struct{}{}:
 		case <-conn.Done:
 			return false
@@ -27,68 +26,81 @@ func admitFrame(conn *bus.Conn, m *wire.Message) bool {
 	return true
 }
 
-// dispatch converts a frame to an event for a replica. It returns nil for a frame that needs no event, because it is
-// handled here or by forwardControl.
+// dispatch passes a valid frame on. If the frame is for a replica, dispatch returns it as an event, which the caller
+// sends with the next batch. Otherwise it returns nil.
+//
+// The caller decodes the next frame into m, so a goroutine gets a copy. Of m's memory, only that of m.Entries is
+// reused, so an event may share the rest.
 func dispatch(wiring *bus.Wiring, from bus.Caller, m *wire.Message) *replica.Event {
 	node := &wiring.Node
-	replicas := &wiring.Replicas
-	clients := &wiring.Clients
 	conn := from.Conn
 
-	// One struct holds both the event and its bus.Caller, which saves an allocation.
-	both := &struct {
-		event replica.Event
-		from  bus.Caller
-	}{from: from}
-	e := &both.event
-	e.Shard = int(m.Shard)
-	e.Relayed = conn.Peer >= 0
-	e.Caller = conn
-	e.Epoch = m.Epoch
-	e.LSN = m.LSN
-
 	switch m.Kind {
-	case wire.LeasePing, wire.Raft: // handled by forwardControl
-		return nil
-	case wire.Count:
-		request := *m
-		go countShards(replicas, conn, &request)
-		return nil
-	case wire.CountBy:
-		request := *m
-		go countFiltered(node, replicas, clients, conn, &request)
-		return nil
-	case wire.List, wire.ListBy:
-		request := *m
-		go serveList(node, replicas, clients, conn, &request)
-		return nil
-	case wire.Search:
-		request := *m
-		go serveSearch(node, replicas, clients, conn, &request)
-		return nil
-	case wire.Changes:
-		request := *m
-		go serveChanges(wiring, conn, &request)
-		return nil
 	case wire.Get:
-		e.Kind = replica.GetAsked
-		e.Caller = &both.from
-		e.Change.ID, e.Change.Revision = m.Record.ID, m.Revision
+		e := requestEvent(replica.GetAsked, from, m)
+		e.Change.ID = m.Record.ID
+		e.Change.Revision = m.Revision
+		return e
+
 	case wire.Write:
-		e.Kind = replica.WriteAsked
-		e.Caller = &both.from
+		e := requestEvent(replica.WriteAsked, from, m)
 		e.Deadline = m.Deadline
 		e.Change = peer.ChangeOf(m)
-		if conn.Codec.Version() < wire.Attributes {
-			e.Change.Fields = m.Fields&(wire.HasName|wire.HasEmail|wire.HasGroup) | shard.OldClient
+		e.Change.Fields = fieldsForVersion(m.Fields, conn.Codec.Version())
+		if !mustReserveFor(node, conn, m.Op) {
+			return e
 		}
-		if conn.Codec.Version() < shard.PrivateSince { // the leader may know of private attributes before this node
-			e.Change.Fields |= shard.NoPrivate
-		}
-		if conn.Codec.Version() < wire.Unique && m.Op != wire.Delete && len(node.State.Load().Constraints.List) > 0 {
-			go writeForOldGateway(wiring, from, e)
-			return nil
-		}
+		go writeForOldGateway(wiring, from, e)
+
+	// These wait for replicas or for the disk, which must not delay the connection's other requests.
+	case wire.Count:
+		go countShards(&wiring.Replicas, conn, new(*m))
+	case wire.CountBy:
+		go countFiltered(node, &wiring.Replicas, &wiring.Clients, conn, new(*m))
+	case wire.List, wire.ListBy:
+		go serveList(node, &wiring.Replicas, &wiring.Clients, conn, new(*m))
+	case wire.Search:
+		go serveSearch(node, &wiring.Replicas, &wiring.Clients, conn, new(*m))
+	case wire.Changes:
+		go serveChanges(wiring, conn, new(*m))
+
+	case wire.Ping:
+		recordPing(node, &wiring.Peers, conn)
+		pong := &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: host.Clock(), Text: *wiring.FailingChecks.Load()}
+		bus.Deliver(conn, bus.Responses{Message: pong})
+	case wire.LeasePing, wire.Raft:
+		forwardControl(&wiring.Peers, conn, m)
+
+	default: // validateFrame accepts no other kinds than those of replication
+		return replicationEvent(conn, m)
+	}
+
+	return nil
+}
+
+// requestEvent returns the event for a client's get or write, without the change.
+func requestEvent(kind replica.EventKind, from bus.Caller, m *wire.Message) *replica.Event {
+	// One struct holds both the event and its caller, which saves an allocation.
+	both := &struct {
+		event  replica.Event
+		caller bus.Caller
+	}{caller: from}
+
+	e := &both.event
+	e.Kind = kind
+	e.Shard = int(m.Shard)
+	e.Caller = &both.caller
+	e.Relayed = isFromNode(from.Conn)
+
+	return e
+}
+
+// replicationEvent returns the event for a replication frame. The replica responds on the connection, not to a request.
+func replicationEvent(conn *bus.Conn, m *wire.Message) *replica.Event {
+	e := &replica.Event{Shard: int(m.Shard), Epoch: m.Epoch, LSN: m.LSN, Caller: conn, Relayed: true}
+
+	switch m.Kind {
+	// From a leader to its backup.
 	case wire.Ask:
 		e.Kind = replica.PositionAsked
 		e.Stream = m.Stream
@@ -96,33 +108,8 @@ func dispatch(wiring *bus.Wiring, from bus.Caller, m *wire.Message) *replica.Eve
 		e.Kind = replica.EntriesCame
 		e.Applied = m.Applied
 		e.Entries = bus.EntriesOf(m)
-	case wire.Witness:
-		e.Kind = replica.WitnessAsked
-		e.LastEpoch = m.LastEpoch
-		e.Applied = m.Applied
-		e.Partial = m.More
-		e.Entries = bus.EntriesOf(m)
-	case wire.Fetch:
-		e.Kind = replica.FetchAsked
 	case wire.Applied:
 		e.Kind = replica.LeaderTold
-	case wire.SnapBegin:
-		e.Kind = replica.SnapshotBegun
-		e.Snapshot = &replica.SnapshotPart{Bytes: int64(min(m.Bytes, math.MaxInt64/2))}
-	case wire.SnapData:
-		e.Kind = replica.SnapshotCame
-		e.Snapshot = &replica.SnapshotPart{Records: bus.RecordsOf(m)}
-	case wire.SnapEvents:
-		e.Kind = replica.SnapshotCame
-		e.Snapshot = &replica.SnapshotPart{}
-		e.Entries = bus.EntriesOf(m)
-	case wire.SnapEnd:
-		e.Kind = replica.SnapshotEnded
-		e.Entries = bus.EntriesOf(m)
-		e.Snapshot = &replica.SnapshotPart{History: bus.HistoryOf(m), Summed: conn.Codec.Version() >= wire.Verifies}
-	case wire.SnapSum:
-		e.Kind = replica.SnapshotSummed
-		e.Digest = shard.Digest{Users: m.Users, Checksum: m.Checksum}
 	case wire.Ages:
 		e.Kind = replica.AgesCame
 		e.Ages = m.Expiry
@@ -131,42 +118,37 @@ func dispatch(wiring *bus.Wiring, from bus.Caller, m *wire.Message) *replica.Eve
 		e.Phase = replica.Phase(m.Phase)
 		e.Reason = m.Text
 		e.Digest = shard.Digest{Users: m.Users, Checksum: m.Checksum}
+
+	// The parts of a snapshot, in the order in which they arrive.
+	case wire.SnapBegin:
+		const maxBytes = math.MaxInt64 / 2 // so that arithmetic on the size cannot overflow
+		e.Kind = replica.SnapshotBegun
+		e.Snapshot = &replica.SnapshotPart{Bytes: int64(min(m.Bytes, maxBytes))}
+	case wire.SnapData:
+		e.Kind = replica.SnapshotCame
+		e.Snapshot = &replica.SnapshotPart{Records: bus.RecordsOf(m)}
+	case wire.SnapEvents:
+		e.Kind = replica.SnapshotCame
+		e.Snapshot = &replica.SnapshotPart{}
+		e.Entries = bus.EntriesOf(m)
+	case wire.SnapSum:
+		e.Kind = replica.SnapshotSummed
+		e.Digest = shard.Digest{Users: m.Users, Checksum: m.Checksum}
+	case wire.SnapEnd:
+		e.Kind = replica.SnapshotEnded
+		e.Snapshot = &replica.SnapshotPart{History: bus.HistoryOf(m), Summed: conn.Codec.Version() >= wire.Verifies}
+		e.Entries = bus.EntriesOf(m)
+
+	// To a witness.
+	case wire.Witness:
+		e.Kind = replica.WitnessAsked
+		e.LastEpoch = m.LastEpoch
+		e.Applied = m.Applied
+		e.Partial = m.More
+		e.Entries = bus.EntriesOf(m)
+	case wire.Fetch:
+		e.Kind = replica.FetchAsked
 	}
 
 	return e
-}
-
-// forwardControl passes a peer's control frames to the lease session and the view service. A frame is dropped if the
-// receiver's queue is full, because the peer repeats it.
-func forwardControl(node *bus.Node, peers *bus.Peers, conn *bus.Conn, m *wire.Message) {
-	if m.Kind == wire.Raft || m.Kind == wire.LeasePing {
-		if process, ok := bus.Poll(conn.Unconfirmed); ok {
-			peers.Views.Joins <- process
-		}
-	}
-
-	switch {
-	case m.Kind == wire.Ping && node.Started:
-		// Report the peer's store to the view service, because it may be a new store that must join Raft.
-		bus.Offer(peers.Views.Joins, bus.PeerProcess{Member: conn.Store})
-		peers.CalledAt[conn.Peer].Store(new(host.Clock()))
-	case m.Kind == wire.LeasePing:
-		ping := lease.Event{
-			Kind:        lease.PingReceived,
-			Store:       conn.Store,
-			Start:       m.Start,
-			At:          m.At,
-			Lease:       m.Lease,
-			Claims:      bus.ClaimsOf(m.Claims),
-			LastEntries: bus.LastEntriesOf(m.LastEntries),
-			Unhealthy:   m.State&wire.IsUnhealthy != 0,
-			Leaving:     m.State&wire.IsLeaving != 0,
-			Compares:    m.State&wire.IsComparing != 0,
-			Stalled:     m.State&wire.IsStalled != 0,
-			Faster:      m.State&wire.IsFaster != 0,
-		}
-		bus.Offer(peers.Leases.In, bus.LeaseEvent{Peer: conn.Peer, Event: ping, Conn: conn})
-	case m.Kind == wire.Raft:
-		bus.Offer(peers.Views.In, m.Data)
-	}
 }

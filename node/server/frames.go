@@ -1,6 +1,8 @@
 package server
 
 import (
+	"bufio"
+	"cmp"
 	"errors"
 	"io"
 	"time"
@@ -13,52 +15,30 @@ import (
 )
 
 const (
-	drainTimeout = 5 * time.Second // time allowed for a half-closed client to read its responses
-	// maxHelloBytes limits a connection's first frame, the handshake, which lists the cluster's nodes.
-	maxHelloBytes    = 24 << 10
-	maxRequestBytes  = 64 << 10         // max size of a frame from a gateway
-	maxRequestBatch  = 32               // max requests passed on at once, so that other connections get a turn
-	deadlineInterval = time.Second      // minimum time between updates of the read deadline
+	drainTimeout     = 5 * time.Second  // time allowed for a half-closed client to read its responses
 	frameTimeout     = 30 * time.Second // maximum wait for a frame, after the handshake
+	deadlineInterval = time.Second      // minimum time between updates of the read deadline
+	maxRequestBytes  = 64 << 10         // max size of a frame from a gateway or an application
+	maxRequestBatch  = 32               // max requests passed on at once, so that other connections get a turn
 )
 
-// serveFrames checks a connection's handshake, then reads its frames and passes them on in batches.
-func serveFrames(c client) {
-	// The handshake names the store, so it has to wait for it. The timeout frees the slots of clients that gave up.
-	if c.wiring.Opening {
-		select {
-		case <-c.wiring.Opened:
-			c.wiring = c.wiring.Current.Load()
-		case <-time.After(handshakeTimeout):
-			return
-		}
-	}
+// frameReader is the state of serveFrames. Its times are in ns on the node's clock.
+type frameReader struct {
+	conn   *bus.Conn
+	in     *bufio.Reader
+	buffer []byte // reused for the body of every frame
 
+	batch         []*replica.Event // read, but not yet sent to the replica loops
+	receivedAt    int64            // when the batch began to arrive
+	deadlineSetAt int64            // 0 before the first frame
+}
+
+// serveFrames serves a connection whose hello was accepted, until it ends. It reads and checks each frame, and sends
+// the frames that arrive together to the replica loops as one batch. Another goroutine writes the responses.
+func serveFrames(c client, hello *wire.Message) {
 	wiring := c.wiring
-	raw, in := c.raw, c.in
-	codec := wire.NewCodec()
-	m := &wire.Message{} // reused for every frame
-
-	_ = raw.SetReadDeadline(time.Now().Add(handshakeTimeout))
-	scratch, err := wire.ReadFrameUpTo(in, nil, maxHelloBytes)
-	if err == nil && c.certError == "" { // input from an unauthenticated client is never decoded
-		err = codec.Decode(m, scratch)
-	}
-
-	rejection := checkCertificate(c, m, err)
-	if rejection == nil {
-		rejection = checkHello(&wiring.Node, &wiring.Peers, m, err)
-	}
-	if rejection != nil {
-		_, _ = raw.Write(codec.AppendFrame(nil, rejection)) // needs no deadline: the socket's buffer is still empty
-	}
-	if err != nil || rejection != nil {
-		return
-	}
-
-	codec, _ = codec.Agree(m.Greeting)
-	conn := newConn(&wiring.Node, raw, codec, &m.Greeting)
-	codec = codec.WithBuffers()
+	codec, _ := wire.NewCodec().Agree(hello.Greeting) // checkHello has found a common version
+	conn := newConn(&wiring.Node, c.raw, codec, &hello.Greeting)
 
 	finished := make(chan struct{})
 	go sendResponses(&wiring.Node, &wiring.Clients, conn, finished)
@@ -66,90 +46,112 @@ func serveFrames(c client) {
 		close(finished)
 		<-conn.Done
 	}()
-
-	if unsubscribe := welcome(&wiring.Node, &wiring.Peers, &wiring.Clients, conn, m); unsubscribe != nil {
+	if unsubscribe := welcome(&wiring.Node, &wiring.Peers, &wiring.Clients, conn, hello); unsubscribe != nil {
 		defer unsubscribe()
 	}
 
-	var events []*replica.Event
-	var armed int64      // when the read deadline was last set
-	var receivedAt int64 // when the current batch began to arrive
+	r := &frameReader{conn: conn, in: c.in}
+	decoder := codec.WithBuffers()
+	m := &wire.Message{} // reused for every frame
 	for {
-		if armed == 0 || receivedAt-armed > int64(deadlineInterval) {
-			armed = host.Clock()
-			_ = raw.SetReadDeadline(time.Now().Add(frameTimeout))
-		}
-
-		body, err := wire.ReadFrameUpTo(in, scratch, maxFrameBytes(conn.Peer))
-		if len(events) == 0 {
-			receivedAt = host.Clock()
-		}
+		body, err := readFrame(r)
 		if err == nil {
-			scratch = body
-			err = codec.Decode(m, body)
-		}
-		if errors.Is(err, wire.ErrFrame) || errors.Is(err, wire.ErrChecksum) {
-			bus.Deliver(conn, bus.Responses{Message: bus.ErrorFrame(0, wire.BadFrame, err.Error())})
-		}
-		if errors.Is(err, io.EOF) {
-			awaitResponses(conn)
+			err = decoder.Decode(m, body)
 		}
 		if err != nil {
+			endReading(conn, err)
 			return
 		}
 
 		rejection := validateFrame(&wiring.Node, &wiring.Replicas, conn, m)
-		if rejection == nil {
-			rejection = validateUnique(m)
+		if rejection == nil && (m.Kind == wire.Get || m.Kind == wire.Write) {
+			firstErr := cmp.Or(checkUserID(m), checkWrite(conn, m), checkAttributes(m), checkUnique(m),
+				checkShard(wiring.Layout, conn, m), checkDirect(conn, m, r.receivedAt))
+			rejection = badRequest(m, firstErr)
 		}
-		if rejection == nil {
-			rejection = validateShard(wiring.Layout, m, conn.Direct)
-		}
-		if rejection == nil && conn.Direct {
-			rejection = validateDirect(m, receivedAt)
-		}
-		if rejection == nil && conn.Peer >= 0 && conn.Store != 0 {
-			forwardControl(&wiring.Node, &wiring.Peers, conn, m)
-		}
+
+		var event *replica.Event
 		switch {
 		case !admitFrame(conn, m): // the connection has ended
 		case rejection != nil:
 			bus.Deliver(conn, bus.Responses{Message: rejection})
-		case m.Kind == wire.Ping:
-			pong := &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: host.Clock(), Text: *wiring.FailingChecks.Load()}
-			bus.Deliver(conn, bus.Responses{Message: pong})
 		default:
-			from := bus.Caller{Conn: conn, ID: m.ID, ReceivedAt: receivedAt}
-			if event := dispatch(wiring, from, m); event != nil {
-				if event.Kind == replica.SnapshotBegun || event.Kind == replica.SnapshotCame {
-					free, total := store.DiskSpace(wiring.DB) // here, because a replica loop must not wait for the disk
-					event.Snapshot.Room = bus.RoomOf(&wiring.Storage, free, total)
-				}
-				if event.Kind == replica.SnapshotBegun {
-					events = bus.SendEvents(&wiring.Replicas, events)
-					bus.StartSnapshot(&wiring.Storage, event)
-				} else {
-					events = append(events, event)
-				}
-			}
+			event = dispatch(wiring, bus.Caller{Conn: conn, ID: m.ID, ReceivedAt: r.receivedAt}, m)
 		}
 
-		drained := !bus.FrameBuffered(in)
-		switch {
-		case conn.Peer < 0 && (drained || len(events) == maxRequestBatch):
-			events = bus.SendRequests(&wiring.Replicas, events)
-		case drained || len(events) == bus.MaxEventBatch:
-			events = bus.SendEvents(&wiring.Replicas, events)
+		if event != nil {
+			if event.Kind == replica.SnapshotBegun || event.Kind == replica.SnapshotCame {
+				free, total := store.DiskSpace(wiring.DB) // here, because a replica loop must not wait for the disk
+				event.Snapshot.Room = bus.RoomOf(&wiring.Storage, free, total)
+			}
+			addToBatch(wiring, r, event)
 		}
+		sendBatchIfDue(&wiring.Replicas, r)
 	}
 }
 
-// maxFrameBytes returns the frame size limit for a node, or for a gateway if peer is -1.
-func maxFrameBytes(peer int) int {
-	if peer < 0 {
-		return maxRequestBytes
+// readFrame waits for the next frame, and returns its body, which is valid until the next call.
+func readFrame(r *frameReader) ([]byte, error) {
+	if r.deadlineSetAt == 0 || r.receivedAt-r.deadlineSetAt > int64(deadlineInterval) {
+		r.deadlineSetAt = host.Clock()
+		_ = r.conn.Raw.SetReadDeadline(time.Now().Add(frameTimeout))
 	}
-	return wire.MaxFrame
+
+	maxBytes := maxRequestBytes
+	if isFromNode(r.conn) {
+		maxBytes = wire.MaxFrame
+	}
+	body, err := wire.ReadFrameUpTo(r.in, r.buffer, maxBytes)
+	if err != nil {
+		return nil, err
+	}
+
+	r.buffer = body
+	if len(r.batch) == 0 {
+		r.receivedAt = host.Clock()
+	}
+
+	return body, nil
+}
+
+// addToBatch adds an event to the batch. The beginning of a snapshot instead goes through bus.StartSnapshot, which
+// decides whether the node can stage it. It must not overtake the events before it, so they are sent first.
+func addToBatch(wiring *bus.Wiring, r *frameReader, event *replica.Event) {
+	if event.Kind == replica.SnapshotBegun {
+		r.batch = bus.SendEvents(&wiring.Replicas, r.batch)
+		bus.StartSnapshot(&wiring.Storage, event)
+		return
+	}
+
+	r.batch = append(r.batch, event)
+}
+
+// sendBatchIfDue sends the batch to the replica loops if it is full, or if reading the next frame could block.
+func sendBatchIfDue(replicas *bus.Replicas, r *frameReader) {
+	mayBlock := !bus.FrameBuffered(r.in)
+
+	if isFromNode(r.conn) {
+		if mayBlock || len(r.batch) == bus.MaxEventBatch {
+			r.batch = bus.SendEvents(replicas, r.batch)
+		}
+	} else if mayBlock || len(r.batch) == maxRequestBatch {
+		r.batch = bus.SendRequests(replicas, r.batch)
+	}
+}
+
+// endReading does what the client is still owed after err has ended the reading of its connection.
+func endReading(conn *bus.Conn, err error) {
+	switch {
+	case isMalformed(err):
+		bus.Deliver(conn, bus.Responses{Message: bus.ErrorFrame(0, wire.BadFrame, err.Error())})
+	case errors.Is(err, io.EOF):
+		awaitResponses(conn)
+	}
+}
+
+// isMalformed reports whether a frame could not be read because of its bytes, rather than because of the connection.
+func isMalformed(err error) bool {
+	return errors.Is(err, wire.ErrFrame) || errors.Is(err, wire.ErrChecksum)
 }
 
 // awaitResponses waits, for at most drainTimeout, until all requests of a half-closed connection have been served. Each

@@ -16,14 +16,52 @@ import (
 	"tandem/wire/peer"
 )
 
-// checkHello checks the first frame; err is the error from reading it. It returns the frame that rejects it, or nil.
-func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *wire.Message {
-	if errors.Is(err, wire.ErrFrame) || errors.Is(err, wire.ErrChecksum) {
-		return bus.ErrorFrame(0, wire.BadFrame, err.Error())
+// maxHelloBytes limits a connection's first frame, the handshake, which lists the cluster's nodes.
+const maxHelloBytes = 24 << 10
+
+// acceptHello reads and checks a connection's first frame. It returns nil if none arrives, or after rejecting it. If it
+// has to wait for the store, it replaces c.wiring with the wiring that has the store.
+func acceptHello(c *client) *wire.Message {
+	// The handshake names the store, so it has to wait for it. The timeout frees the slots of clients that gave up.
+	if c.wiring.Opening {
+		select {
+		case <-c.wiring.Opened:
+			c.wiring = c.wiring.Current.Load()
+		case <-time.After(handshakeTimeout):
+			return nil
+		}
 	}
-	if err != nil {
+
+	codec := wire.NewCodec()
+	hello := &wire.Message{}
+	_ = c.raw.SetReadDeadline(time.Now().Add(handshakeTimeout))
+	body, err := wire.ReadFrameUpTo(c.in, nil, maxHelloBytes)
+	if err == nil && c.certError == "" { // input from an unauthenticated client is never decoded
+		err = codec.Decode(hello, body)
+	}
+
+	var rejection *wire.Message
+	switch {
+	case isMalformed(err):
+		rejection = bus.ErrorFrame(0, wire.BadFrame, err.Error())
+	case err != nil:
+		return nil
+	case c.secured:
+		rejection = checkCertificate(*c, hello)
+	}
+	if rejection == nil {
+		rejection = checkHello(&c.wiring.Node, &c.wiring.Peers, hello)
+	}
+	if rejection != nil {
+		_, _ = c.raw.Write(codec.AppendFrame(nil, rejection)) // needs no deadline: the socket's buffer is still empty
 		return nil
 	}
+
+	return hello
+}
+
+// checkHello checks a connection's first frame. It returns the frame that rejects it, or nil.
+func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message) *wire.Message {
 	if m.Kind != wire.Hello {
 		text := fmt.Sprintf("expected hello (kind %d) first, found kind %d", wire.Hello, m.Kind)
 		return bus.ErrorFrame(m.ID, wire.BadRequest, text)
@@ -34,7 +72,8 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *w
 
 	mismatch, text := shard.Fits(mine, theirs, "")
 	if mismatch == "" && theirs.Most < shard.PrivateSince && len(node.Private.Load().Keys) > 0 {
-		mismatch, text = shard.OtherVersion, errCannotHide.Error()
+		mismatch = shard.OtherVersion
+		text = errCannotHide.Error()
 	}
 	bus.RecordRejection(peers, bus.Rejection{Peer: theirs.Role + " " + theirs.Name, Mismatch: mismatch, Text: text})
 	if mismatch == "" {
@@ -62,7 +101,7 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message, err error) *w
 func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.Conn, hello *wire.Message) func() {
 	name := hello.Greeting.Role + " " + hello.Greeting.Name
 	info := bus.ConnInfo{Remote: conn.Raw.RemoteAddr().String(), Protocol: "frames", Caller: name,
-		OldGateway: conn.Peer < 0 && conn.Codec.Version() < wire.Resizes}
+		OldGateway: !isFromNode(conn) && conn.Codec.Version() < wire.Resizes}
 	clients.ConnEvents <- bus.ConnEvent{Raw: conn.Raw, Info: info}
 
 	mine := bus.Handshake(node)
@@ -86,7 +125,8 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 	response := peer.Introduce(wire.Welcome, hello.ID, mine)
 	response.Clock = host.Clock()
 	response.Known = known
-	response.Reached, response.Resumed = tally.Reached, tally.Resumed
+	response.Reached = tally.Reached
+	response.Resumed = tally.Resumed
 	conn.Out <- bus.Responses{Message: response} // the first in the queue, so there is room
 
 	switch {
@@ -156,11 +196,7 @@ func certRejection(c client, text string) bus.Rejection {
 
 // checkCertificate checks a hello against the client's certificate, and returns the error frame to send, or nil. It
 // replaces the name in the hello with the name in the certificate.
-func checkCertificate(c client, m *wire.Message, err error) *wire.Message {
-	if !c.secured || err != nil {
-		return nil
-	}
-
+func checkCertificate(c client, m *wire.Message) *wire.Message {
 	text := c.certError
 	switch {
 	case text == "" && m.Kind == wire.Error: // the client rejects this node's certificate

@@ -26,12 +26,17 @@ func TestAHelloFromAcrossARecovery(t *testing.T) {
 		w.Origin.Store(&bus.Origin{Incarnation: [16]byte{1}, Recovered: 5})
 
 		theirs := bus.Handshake(&w.Node)
-		theirs.Role, theirs.Name, theirs.Recovered = c.role, "added", c.recovered
+		theirs.Role = c.role
+		theirs.Name = "added"
+		theirs.Recovered = c.recovered
 		theirs.Roster = shard.Roster{Revision: 3, Slots: []shard.Slot{{Name: "added", Status: shard.SlotActive}}}
 
-		rejection := checkHello(&w.Node, &w.Peers, peer.Introduce(wire.Hello, 1, theirs), nil)
-		if (rejection == nil) != c.accepted || (len(w.Fatal) > 0) != c.leaves {
-			t.Errorf("%s: rejected: %v, this node is left out: %v", name, rejection != nil, len(w.Fatal) > 0)
+		rejection := checkHello(&w.Node, &w.Peers, peer.Introduce(wire.Hello, 1, theirs))
+		if accepted := rejection == nil; accepted != c.accepted {
+			t.Errorf("%s: accepted: got %v, want %v", name, accepted, c.accepted)
+		}
+		if leaves := len(w.Fatal) > 0; leaves != c.leaves {
+			t.Errorf("%s: this node is left out: got %v, want %v", name, leaves, c.leaves)
 		}
 		if adopted := w.Roster.Load().Revision > 0; adopted != (c.recovered == 5) {
 			t.Errorf("%s: its roster was adopted: %v", name, adopted)

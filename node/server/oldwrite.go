@@ -10,6 +10,28 @@ import (
 	"tandem/wire/peer"
 )
 
+// fieldsForVersion returns the field bits of a write, with those that say what a sender with the given protocol version
+// does not know of.
+func fieldsForVersion(fields uint8, version uint64) uint8 {
+	if version < wire.Attributes {
+		fields = fields&(wire.HasName|wire.HasEmail|wire.HasGroup) | shard.OldClient
+	}
+	if version < shard.PrivateSince { // the leader may know of private attributes before this node
+		fields |= shard.NoPrivate
+	}
+
+	return fields
+}
+
+// mustReserveFor reports whether this node must reserve the unique values of a write, because its sender cannot.
+func mustReserveFor(node *bus.Node, conn *bus.Conn, op wire.Op) bool {
+	if conn.Codec.Version() >= wire.Unique || op == wire.Delete {
+		return false
+	}
+
+	return len(node.State.Load().Constraints.List) > 0
+}
+
 // writeForOldGateway reserves the unique values of a write and applies it, for a gateway whose release cannot.
 func writeForOldGateway(wiring *bus.Wiring, from bus.Caller, e *replica.Event) {
 	c := &e.Change

@@ -27,15 +27,15 @@ const maxSearchPause = 4 * searchTime
 func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
 	filter := bus.FilterOf(m)
 	q := (*search.Query)(cmp.Or(m.Selection, &wire.Selection{}))
-	if rejection := validateQuery(m, q); rejection != nil {
-		bus.Deliver(conn, bus.Responses{Message: rejection})
-		return
+
+	rejection := validateQuery(m, q)
+	if rejection == nil {
+		rejection = bus.RefuseOldLookup(&node.State.Load().Constraints, conn.Codec.Version(), m)
 	}
-	if rejection := bus.RefuseOldLookup(&node.State.Load().Constraints, conn.Codec.Version(), m); rejection != nil {
-		bus.Deliver(conn, bus.Responses{Message: rejection})
-		return
+	if rejection == nil {
+		rejection = reservePage(clients, conn, m.ID)
 	}
-	if rejection := reservePage(clients, conn, m.ID); rejection != nil {
+	if rejection != nil {
 		bus.Deliver(conn, bus.Responses{Message: rejection})
 		return
 	}
@@ -44,50 +44,67 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	if len(q.Terms) == 0 {
 		q.Terms = search.Compile(filter, (*search.SimpleQuery)(m.Query), nil)
 	}
+	usesIndex := q.Index != ""
 	purpose := bus.ScanUsers
-	if q.Index != "" {
+	if usesIndex {
 		purpose = bus.ScanIndex
 	}
 	request := requestScan(replicas, int(m.Shard), purpose, &filter)
 	scanned := <-request.opened
 
-	response := awaitConfirmation(m.ID, request.confirmed)
 	slot, isReady := index.ReadySlot(&scanned.Indexes, q.Index)
-	if response == nil && q.Index != "" && !isReady {
-		response = bus.ErrorFrame(m.ID, wire.Backfilling, "this replica has no complete index on that field")
-	}
-	if response == nil {
-		response = reserveScan(clients, m.ID, nil)
-	}
+	rejection = admitSearch(clients, m.ID, request.confirmed, usesIndex && !isReady)
 	began := time.Now()
-	if response == nil {
-		var hits wire.Message
+	if rejection != nil {
+		finishSearch(node, conn, scanned.Scan, began, rejection)
+		return
+	}
+
+	var hits wire.Message
+	var err error
+	if usesIndex {
+		matcher := search.NewMatcher(q)
+		hits, err = walk.SearchIndex(node.Layout, walk.IndexSearch{Scan: scanned.Scan, Slot: slot, Query: q,
+			Matcher: matcher, Ranges: search.Ranges(matcher, q.Index), After: m.After, Limit: int(m.Limit)})
+	} else {
 		var cursor walk.Cursor
-		var err error
-		if q.Index != "" {
-			matcher := search.NewMatcher(q)
-			hits, err = walk.SearchIndex(node.Layout, walk.IndexSearch{Scan: scanned.Scan, Slot: slot, Query: q,
-				Matcher: matcher, Ranges: search.Ranges(matcher, q.Index), After: m.After, Limit: int(m.Limit)})
-		} else {
-			_, cursor, err = walk.StartPage(node.Layout, &scanned, m)
-		}
-		if q.Index == "" && err == nil {
+		_, cursor, err = walk.StartPage(node.Layout, &scanned, m)
+		if err == nil {
+			// A raw scan is faster, but may see wiped users, so only an ordinary one proves corruption.
 			hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime), true)
 			if errors.Is(err, shard.ErrScan) || errors.Is(err, store.ErrValue) {
 				hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime/2), false)
 			}
 		}
-		<-clients.Scans
-
-		hits.ID, hits.Shard = m.ID, m.Shard
-		response = &hits
-		if err != nil {
-			response = reportFailedRead(node, replicas, m, int(m.Shard), &scanned, err, walk.IsCorrupt(&scanned, err))
-		}
 	}
-	store.CloseScan(scanned.Scan)
+	<-clients.Scans
 
-	// A scan continues when it gets the response, so delaying that slows it down.
+	hits.ID = m.ID
+	hits.Shard = m.Shard
+	response := &hits
+	if err != nil {
+		response = reportFailedRead(node, replicas, m, int(m.Shard), &scanned, err, walk.IsCorrupt(&scanned, err))
+	}
+	finishSearch(node, conn, scanned.Scan, began, response)
+}
+
+// admitSearch waits until the replica has confirmed a search's scan, and takes a slot of clients.Scans, which the
+// caller must release. Otherwise it returns an error frame.
+func admitSearch(clients *bus.Clients, id uint64, confirmed <-chan shard.Reply, lacksIndex bool) *wire.Message {
+	if rejection := awaitConfirmation(id, confirmed); rejection != nil {
+		return rejection
+	}
+	if lacksIndex {
+		return bus.ErrorFrame(id, wire.Backfilling, "this replica has no complete index on that field")
+	}
+
+	return reserveScan(clients, id, nil)
+}
+
+// finishSearch closes a search's scan and sends its response. The client searches on when it gets the response, so a
+// pause in proportion to the work since began leaves the CPU to other requests.
+func finishSearch(node *bus.Node, conn *bus.Conn, scan store.Scan, began time.Time, response *wire.Message) {
+	store.CloseScan(scan)
 	time.Sleep(min(bus.BulkPause(node, time.Since(began)), maxSearchPause))
 	deliverPage(conn, encodePage(conn.Codec, response))
 }

@@ -57,18 +57,32 @@ func TestConnectionBufferLimit(t *testing.T) {
 func TestSharedBufferLimit(t *testing.T) {
 	wiring := &bus.Wiring{Node: bus.Node{Config: config.Config{BufferedPerConnMB: 8}},
 		Clients: bus.Clients{Buffered: make(chan struct{}, 3)}}
-	first, err := reserveBuffer(&wiring.Node, &wiring.Clients, 0, freeBufferBytes+2*bus.BufferUnit)
-	second, secondErr := reserveBuffer(&wiring.Node, &wiring.Clients, 0, freeBufferBytes)
-	if first != 2 || err != nil || second != 0 || secondErr != nil {
-		t.Fatalf("got %d units (%v) and %d units (%v), want 2 and 0", first, err, second, secondErr)
+	reserve := func(held, bytes int) (int, error) { return reserveBuffer(&wiring.Node, &wiring.Clients, held, bytes) }
+	mustReserve := func(step string, held, bytes, want int) {
+		t.Helper()
+		got, err := reserve(held, bytes)
+		if err != nil {
+			t.Fatalf("%s: %v", step, err)
+		}
+		if got != want {
+			t.Fatalf("%s: got %d units, want %d", step, got, want)
+		}
 	}
-	second, err = reserveBuffer(&wiring.Node, &wiring.Clients, second, freeBufferBytes+bus.BufferUnit+1)
-	if second != 1 || err == nil || !strings.Contains(err.Error(), "--buffered-mb") {
-		t.Errorf("over the shared limit: got %d units, error %v; want 1 and an error that names --buffered-mb", second, err)
+
+	mustReserve("the first connection", 0, freeBufferBytes+2*bus.BufferUnit, 2)
+	mustReserve("the second connection, within its allowance", 0, freeBufferBytes, 0)
+
+	second, err := reserve(0, freeBufferBytes+bus.BufferUnit+1)
+	if second != 1 {
+		t.Errorf("over the shared limit: got %d units, want 1", second)
 	}
-	if first, err = reserveBuffer(&wiring.Node, &wiring.Clients, first, 0); first != 0 || err != nil ||
-		len(wiring.Buffered) != second {
-		t.Errorf("with an empty buffer: got %d units, error %v; want 0", first, err)
+	if err == nil || !strings.Contains(err.Error(), "--buffered-mb") {
+		t.Errorf("over the shared limit: got the error %v, want one that names --buffered-mb", err)
+	}
+
+	mustReserve("the first connection, with an empty buffer", 2, 0, 0)
+	if got := len(wiring.Buffered); got != second {
+		t.Errorf("got %d units still taken, want the second connection's %d", got, second)
 	}
 }
 

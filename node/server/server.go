@@ -106,8 +106,8 @@ func serveConn(wiring *bus.Wiring, raw net.Conn, slots <-chan struct{}) {
 
 	if isText(first[0]) {
 		serveText(c)
-	} else {
-		serveFrames(c)
+	} else if hello := acceptHello(&c); hello != nil {
+		serveFrames(c, hello)
 	}
 }
 

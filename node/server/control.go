@@ -1,0 +1,57 @@
+package server
+
+import (
+	"tandem/node/bus"
+	"tandem/shard/lease"
+	"tandem/wire"
+	"tandem/wire/host"
+)
+
+// isFromStore reports whether a connection comes from a node whose store has a member id for that node's number. Only
+// such a peer takes part in leases and in Raft.
+func isFromStore(conn *bus.Conn) bool { return conn.Peer >= 0 && conn.Store != 0 }
+
+// recordPing records that a peer has called. It also reports the peer's store to the view service, because it may be a
+// new store that must join Raft.
+func recordPing(node *bus.Node, peers *bus.Peers, conn *bus.Conn) {
+	if !isFromStore(conn) || !node.Started {
+		return
+	}
+
+	bus.Offer(peers.Views.Joins, bus.PeerProcess{Member: conn.Store})
+	peers.CalledAt[conn.Peer].Store(new(host.Clock()))
+}
+
+// forwardControl passes a Raft message to the view service, or a lease ping to the lease session. A frame is dropped if
+// the receiver's queue is full, because the peer repeats it.
+func forwardControl(peers *bus.Peers, conn *bus.Conn, m *wire.Message) {
+	if !isFromStore(conn) {
+		return
+	}
+
+	// A peer sends the first such frame only after it has verified that its store is not a stale copy.
+	if process, ok := bus.Poll(conn.Unconfirmed); ok {
+		peers.Views.Joins <- process
+	}
+
+	if m.Kind == wire.Raft {
+		bus.Offer(peers.Views.In, m.Data)
+		return
+	}
+
+	ping := lease.Event{
+		Kind:        lease.PingReceived,
+		Store:       conn.Store,
+		Start:       m.Start,
+		At:          m.At,
+		Lease:       m.Lease,
+		Claims:      bus.ClaimsOf(m.Claims),
+		LastEntries: bus.LastEntriesOf(m.LastEntries),
+		Unhealthy:   m.State&wire.IsUnhealthy != 0,
+		Leaving:     m.State&wire.IsLeaving != 0,
+		Compares:    m.State&wire.IsComparing != 0,
+		Stalled:     m.State&wire.IsStalled != 0,
+		Faster:      m.State&wire.IsFaster != 0,
+	}
+	bus.Offer(peers.Leases.In, bus.LeaseEvent{Peer: conn.Peer, Event: ping, Conn: conn})
+}
