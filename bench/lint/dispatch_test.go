@@ -19,8 +19,8 @@ var dispatchers = []string{
 
 	// By the kind of a text command, effect, index task or Raft entry.
 	"node/admin.execute: c.run",
-	"node/replicas.Run: serialize",
-	"node/replicas.awaitEvents: handle",
+	"node/replicas.Run: carryOut",
+	"node/replicas.awaitBatch: handle",
 	"shard/views.nextState: rule.Apply",
 
 	// By the kind of a frame, which selects the codecs of its fields.

@@ -16,16 +16,33 @@ import (
 // machine rejects those requests.
 func TestCorruptReplicaIsNotRead(t *testing.T) {
 	node := &bus.Node{Layout: nodetest.Layout}
-	for _, kind := range []replica.EventKind{replica.GetAsked, replica.WriteAsked} {
+	for name, kind := range map[string]replica.EventKind{"get": replica.GetAsked, "write": replica.WriteAsked} {
 		// It has no database, so a read would panic.
 		r := &Replica{state: replica.New(replica.Config{Shard: 5, Self: 0, Peer: "db-1", LSN: 1}, 1)}
-		r.state.View, r.state.Damage.Reason = shard.View{Leader: 0, Epoch: 1}, "a test"
+		r.state.View = shard.View{Leader: 0, Epoch: 1}
+		r.state.Damage.Reason = "a test"
 		event := &replica.Event{Kind: kind, Shard: 5, Change: shard.Change{ID: "x"}}
-		if now := lookUp(node, r, event, 7); now != 7 || event.Exists || event.Unread {
-			t.Errorf("kind %d: got time %d and event %+v, want both unchanged", kind, now, event)
+
+		const now = 7
+		if got := lookUp(node, r, event, now); got != now {
+			t.Errorf("%s: got the time %d, want %d", name, got, now)
 		}
-		if replica.NotServing(&r.state, 8) == "" {
-			t.Error("the corrupt replica is serving")
+		if event.Exists {
+			t.Errorf("%s: a user was found", name)
+		}
+		if event.Unread {
+			t.Errorf("%s: the user is to be read from the disk", name)
+		}
+		if replica.NotServing(&r.state, now+1) == "" {
+			t.Errorf("%s: the corrupt replica is serving", name)
+		}
+	}
+}
+
+func TestEveryEffectHasAHandler(t *testing.T) {
+	for kind := int(replica.Answer); kind < len(effectHandlers); kind++ {
+		if effectHandlers[kind] == nil {
+			t.Errorf("effect %d has no handler", kind)
 		}
 	}
 }
@@ -76,7 +93,8 @@ func TestAnEventGetsTheStateThatWasPublishedBeforeIt(t *testing.T) {
 	loop.Leases = make(chan []*replica.Event)
 	r := New(replica.New(replica.Config{Peer: "db-1"}, 1), w.DB, store.Meta{}, index.Built{})
 	w.State.Store(&views.State{})
-	go Run(&w.Node, &bus.Replicas{ByShard: []*bus.ReplicaLoop{loop}}, &w.Storage, &w.Peers, Share{loop, []Replica{r}})
+	loops := &bus.Replicas{ByShard: []*bus.ReplicaLoop{loop}}
+	go Run(&w.Node, loops, &w.Storage, &w.Peers, Share{Loop: loop, Replicas: []Replica{r}})
 
 	for revision := uint64(1); revision <= 100; revision++ {
 		w.State.Store(&views.State{Constraints: shard.Constraints{Revision: revision}})
@@ -84,8 +102,11 @@ func TestAnEventGetsTheStateThatWasPublishedBeforeIt(t *testing.T) {
 		loop.Leases <- []*replica.Event{e}
 		bus.Query(loop.Inspect)
 
-		if e.Cluster == nil || e.Cluster.Constraints.Revision != revision {
-			t.Fatalf("got the cluster state %+v, want revision %d", e.Cluster, revision)
+		if e.Cluster == nil {
+			t.Fatalf("got no cluster state, want revision %d", revision)
+		}
+		if got := e.Cluster.Constraints.Revision; got != revision {
+			t.Fatalf("got revision %d, want %d", got, revision)
 		}
 	}
 }

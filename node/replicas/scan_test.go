@@ -56,7 +56,7 @@ func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
 	}
 
 	entries := []shard.Entry{{Result: shard.Created, ID: nodetest.IDs(3, 1)[0], Epoch: 1, LSN: 1}}
-	parts := serializeEntries(nil, nodetest.Layout, replicas[3], &replica.Effect{Entries: entries}, 1)
+	parts := partsOf(serializeEntries, replicas[3], &replica.Effect{Entries: entries}, 1)
 	if err := store.WriteBatch(db, store.JoinParts(nil, parts)); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestPageIsConsistent(t *testing.T) {
 			lsn++
 			entries = append(entries, shard.Entry{Result: result, ID: id, Name: "n", Epoch: 1, LSN: lsn})
 		}
-		return serializeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: entries}, 1)
+		return partsOf(serializeEntries, r, &replica.Effect{Entries: entries}, 1)
 	}
 	apply := func(parts []store.Part) {
 		if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, parts)); err != nil {
@@ -138,7 +138,7 @@ func TestALookupIsProbedFirst(t *testing.T) {
 		email := []string{"Written", "Stored", "Storing"}[i]
 		entries = append(entries, shard.Entry{Result: shard.Created, ID: id, Email: email, Epoch: 1, LSN: uint64(i + 1)})
 	}
-	parts := serializeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: entries[:1]}, 1)
+	parts := partsOf(serializeEntries, r, &replica.Effect{Entries: entries[:1]}, 1)
 	if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, parts)); err != nil {
 		t.Fatal(err)
 	}

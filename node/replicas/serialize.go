@@ -1,33 +1,20 @@
 package replicas
 
+// The functions named serialize handle the effects that write to the disk. Each encodes its effect as WAL parts (one
+// shard's records in a WAL batch), appends them to the outbox, and updates the replica's counts.
+
 import (
+	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
 )
 
-// serializer encodes an effect as WAL parts (one shard's records in a WAL batch) and appends them to parts. It also
-// updates the replica's counts.
-type serializer func(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part
-
-// serializers has the handler of each effect that writes to the disk.
-var serializers = map[replica.EffectKind]serializer{
-	replica.Persist:        serializeEntries,
-	replica.Wipe:           serializeWipe,
-	replica.Drop:           serializeDrop,
-	replica.PersistRecords: serializeSnapshotUsers,
-	replica.PersistWindow:  serializeSnapshotWindow,
-	replica.PersistHistory: serializeSnapshotEnd,
-	replica.PersistSuffix:  serializeSuffix,
-	replica.Stage:          serializeStage,
-	replica.Unstage:        serializeUnstage,
-	replica.Swap:           serializeSwap,
-}
-
-// serializeEntries encodes fx.Entries for the WAL, as one part per epoch.
-func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part {
-	target := storedCopy(l, r)
+// serializeEntries encodes fx.Entries for the WAL, as one part per epoch, and shows them to watchers.
+func serializeEntries(l *loop, r *Replica, fx *replica.Effect, e *replica.Event) {
+	bus.PublishWrites(&l.node.Events, r.state.Shard, fx)
+	target := storedCopy(l.node.Layout, r)
 
 	for rest := fx.Entries; len(rest) > 0; {
 		epoch := rest[0].Epoch
@@ -38,24 +25,24 @@ func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replic
 		entries := rest[:n]
 		rest = rest[n:]
 
-		stamp := requestIDStamp(r, entries[n-1].LSN, now)
+		stamp := requestIDStamp(r, entries[n-1].LSN, e.Now)
 		part := store.EntriesPart(target, entries, epoch != r.epoch, stamp)
 		if r.keepsEvents {
 			part = store.WithEvents(part, target, entries)
 		}
 		if progress := r.indexes.Progress; progress != (index.Progress{}) {
-			r.indexes, r.changes = index.Maintain(r.indexes, l, entries, r.changes[:0])
+			r.indexes, r.changes = index.Maintain(r.indexes, l.node.Layout, entries, r.changes[:0])
 			part = store.WithIndexChanges(part, target.Family, r.changes)
 			if r.indexes.Progress != progress {
 				part = store.WithProgress(part, target.Family, &r.indexes.Built)
 			}
 		}
 		part.Replicated = r.state.View.InSync
-		parts = append(parts, part)
+		l.box.parts = append(l.box.parts, part)
 		r.epoch = epoch
 
 		for i := range entries {
-			_, bucket := shard.ShardOf(l, entries[i].ID)
+			_, bucket := shard.ShardOf(l.node.Layout, entries[i].ID)
 			r.lastLSNs[bucket] = entries[i].LSN
 
 			switch {
@@ -67,43 +54,42 @@ func serializeEntries(parts []store.Part, l shard.Layout, r *Replica, fx *replic
 			}
 		}
 	}
-
-	return parts
 }
 
 // serializeWipe appends the parts that delete all keys of the shard but those of a suffix.
-func serializeWipe(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
+func serializeWipe(l *loop, r *Replica, _ *replica.Effect, _ *replica.Event) {
 	r.contents = contents{suffix: r.suffix, indexes: index.Emptied(r.indexes, *r.enabled)}
 
 	family := store.FamilyID(r.db, r.state.Shard)
 	part := store.WipePart(r.state.Shard, family)
 	if r.suffix.Named > 0 {
 		steps := store.WipeAroundSuffix(r.state.Shard, family)
-		parts, part = append(parts, steps[:2]...), steps[2]
+		l.box.parts = append(l.box.parts, steps[:2]...)
+		part = steps[2]
 	}
 	if r.enabled.Set != 0 {
 		part = store.WithProgress(part, family, &r.indexes.Built)
 	}
 
-	return append(parts, part)
+	l.box.parts = append(l.box.parts, part)
 }
 
 // serializeDrop appends the part that drops the shard's column family with its files.
-func serializeDrop(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
+func serializeDrop(l *loop, r *Replica, fx *replica.Effect, _ *replica.Event) {
 	resetContents(r)
 	r.indexes = index.Emptied(r.indexes, index.Enabled{})
 
-	return append(parts, store.Part{Shard: r.state.Shard, Wiped: true, Change: store.RenewCopy, AtOnce: true,
-		Aside: fx.Aside, Worth: fx.Worth})
+	l.box.parts = append(l.box.parts, store.Part{Shard: r.state.Shard, Wiped: true, Change: store.RenewCopy,
+		AtOnce: true, Aside: fx.Aside, Worth: fx.Worth})
 }
 
 // serializeSuffix appends the part that changes the writes that this node stores as the shard's witness.
-func serializeSuffix(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
+func serializeSuffix(l *loop, r *Replica, fx *replica.Effect, _ *replica.Event) {
 	s := r.state.Shard
 	before := r.suffix
 	r.suffix = *fx.Suffix
 
-	return append(parts, store.SuffixPart(s, store.FamilyID(r.db, s), &before, fx))
+	l.box.parts = append(l.box.parts, store.SuffixPart(s, store.FamilyID(r.db, s), &before, fx))
 }
 
 // storedCopy returns the description of a replica that package store needs to encode writes. It points to r.counts,

@@ -14,6 +14,14 @@ import (
 	"tandem/wire/host"
 )
 
+// partsOf carries out an effect that writes to the disk, in nodetest.Layout, and returns its WAL parts.
+func partsOf(serialize effectHandler, r *Replica, fx *replica.Effect, now int64) []store.Part {
+	l := &loop{node: &nodetest.Unopened(0).Node}
+	serialize(l, r, fx, &replica.Event{Now: now})
+
+	return l.box.parts
+}
+
 // A restart loads a complete snapshot with its counts, history and unexpired request ids, and drops an interrupted one.
 func TestSnapshotsAreStored(t *testing.T) {
 	held := bus.ShardsOf(nodetest.Layout, 0)
@@ -23,18 +31,22 @@ func TestSnapshotsAreStored(t *testing.T) {
 	earlier := []shard.Entry{{Request: shard.RequestID{2}, Result: shard.Created, ID: "a", Name: "Ada", Epoch: 3, LSN: 7}}
 	expired := []shard.Entry{{Request: shard.RequestID{3}, Result: shard.Created, ID: "a", Name: "Ada", Epoch: 3, LSN: 6}}
 	now := host.Clock()
-	for s, complete := range map[int]bool{held[0]: true, held[1]: false} {
+	old := []shard.Entry{{ID: "old", Result: shard.Created, Epoch: 1, LSN: 1}}
+	history := []shard.Position{{Epoch: 3, LSN: 1}, {Epoch: 4, LSN: 8}}
+	complete, interrupted := held[0], held[1]
+
+	for _, s := range []int{complete, interrupted} {
 		r := &Replica{state: replica.State{Shard: s}, db: wiring.DB, enabled: &index.Enabled{}}
-		parts := serializeEntries(nil, wiring.Layout, r, &replica.Effect{Entries: []shard.Entry{{ID: "old", Result: shard.Created,
-			Epoch: 1,
-			LSN:   1}}}, 1)
-		parts = append(parts, serializeWipe(nil, wiring.Layout, r, nil, 1)...)
-		parts = append(parts, serializeSnapshotUsers(nil, wiring.Layout, r, &replica.Effect{Records: records}, 1)...)
-		parts = append(parts, serializeSnapshotWindow(nil, wiring.Layout, r, &replica.Effect{Entries: earlier}, now)...)
-		parts = append(parts, serializeSnapshotWindow(nil, wiring.Layout, r, &replica.Effect{Entries: expired}, now-shard.RememberFor)...)
-		if complete {
-			parts = append(parts, serializeSnapshotEnd(nil, wiring.Layout, r, &replica.Effect{LSN: 9, LastEpoch: 4,
-				History: []shard.Position{{Epoch: 3, LSN: 1}, {Epoch: 4, LSN: 8}}, Entries: window}, now)...)
+		parts := slices.Concat(
+			partsOf(serializeEntries, r, &replica.Effect{Entries: old}, 1),
+			partsOf(serializeWipe, r, nil, 1),
+			partsOf(serializeSnapshotUsers, r, &replica.Effect{Records: records}, 1),
+			partsOf(serializeSnapshotWindow, r, &replica.Effect{Entries: earlier}, now),
+			partsOf(serializeSnapshotWindow, r, &replica.Effect{Entries: expired}, now-shard.RememberFor),
+		)
+		if s == complete {
+			end := &replica.Effect{LSN: 9, LastEpoch: 4, History: history, Entries: window}
+			parts = append(parts, partsOf(serializeSnapshotEnd, r, end, now)...)
 		}
 		if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, parts)); err != nil {
 			t.Fatal(err)
@@ -44,20 +56,35 @@ func TestSnapshotsAreStored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if at := all[held[0]]; at.Last != 9 || len(at.History) != 2 ||
-		at.History[1] != (shard.Position{Epoch: 4, LSN: 8}) || store.Total(at.Counts) != 2 || len(at.Window) != 2 ||
-		at.Window[0] != window[0] || at.Window[1] != earlier[0] {
-		t.Errorf("complete snapshot: got %+v, want LSN 9, 2 epochs, 2 users and 2 request ids", at)
+	if got := all[complete].History; !slices.Equal(got, history) {
+		t.Errorf("complete snapshot: got the history %v, want %v", got, history)
 	}
-	if at := all[held[1]]; at.Last != 0 || store.Total(at.Counts) != 0 {
-		t.Errorf("interrupted snapshot: got %+v, want an empty replica", at)
+	if got, want := all[complete].Window, slices.Concat(window, earlier); !slices.Equal(got, want) {
+		t.Errorf("complete snapshot: got the request ids of %+v, want those of %+v", got, want)
 	}
-	for _, s := range held[:2] {
-		users := 0
-		count := func(_, _ []byte) bool { users++; return true }
-		err = store.WalkScan(store.OpenScan(wiring.DB, s), []byte{shard.UserPrefix}, count)
-		if err != nil || users != map[bool]int{true: 2}[s == held[0]] {
-			t.Errorf("shard %d: got %d users, error %v; want 2 after a complete snapshot and 0 otherwise", s, users, err)
+
+	for name, want := range map[string]struct {
+		shard       int
+		last, users uint64
+	}{
+		"complete snapshot":    {shard: complete, last: 9, users: 2},
+		"interrupted snapshot": {shard: interrupted},
+	} {
+		loaded := all[want.shard]
+		if loaded.Last != want.last {
+			t.Errorf("%s: got LSN %d, want %d", name, loaded.Last, want.last)
+		}
+		if got := store.Total(loaded.Counts); got != want.users {
+			t.Errorf("%s: got a count of %d users, want %d", name, got, want.users)
+		}
+
+		var stored uint64
+		count := func(_, _ []byte) bool { stored++; return true }
+		if err := store.WalkScan(store.OpenScan(wiring.DB, want.shard), []byte{shard.UserPrefix}, count); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if stored != want.users {
+			t.Errorf("%s: got %d stored users, want %d", name, stored, want.users)
 		}
 	}
 }
@@ -74,14 +101,14 @@ func TestASnapshotArrivesIndexed(t *testing.T) {
 		// The WAL loop would send a staged snapshot to another column family. Here the empty one stands in for it.
 		var parts []store.Part
 		if staged {
-			serializeStage(nil, nodetest.Layout, r, fx, 1)
+			partsOf(serializeStage, r, fx, 1)
 		} else {
-			parts = serializeWipe(nil, nodetest.Layout, r, fx, 1)
+			parts = partsOf(serializeWipe, r, fx, 1)
 		}
-		parts = serializeSnapshotUsers(parts, nodetest.Layout, r, fx, 1)
-		parts = serializeSnapshotEnd(parts, nodetest.Layout, r, fx, 1)
+		parts = append(parts, partsOf(serializeSnapshotUsers, r, fx, 1)...)
+		parts = append(parts, partsOf(serializeSnapshotEnd, r, fx, 1)...)
 		if staged {
-			serializeSwap(nil, nodetest.Layout, r, fx, 1)
+			partsOf(serializeSwap, r, fx, 1)
 		}
 		if err := store.WriteBatch(db, store.JoinParts(nil, parts)); err != nil {
 			t.Fatal(err)

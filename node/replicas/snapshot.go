@@ -51,73 +51,74 @@ func stagedIf(fx *replica.Effect, part store.Part) store.Part {
 }
 
 // serializeStage appends the part that creates the staged copy.
-func serializeStage(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
+func serializeStage(l *loop, r *Replica, _ *replica.Effect, _ *replica.Event) {
 	r.staged = &contents{indexes: index.Emptied(r.indexes, *r.enabled)}
 
-	return append(parts, store.Part{Shard: r.state.Shard, Change: store.StageCopy})
+	l.box.parts = append(l.box.parts, store.Part{Shard: r.state.Shard, Change: store.StageCopy})
 }
 
 // serializeUnstage appends the part that deletes the staged copy.
-func serializeUnstage(parts []store.Part, _ shard.Layout, r *Replica, _ *replica.Effect, _ int64) []store.Part {
+func serializeUnstage(l *loop, r *Replica, _ *replica.Effect, _ *replica.Event) {
 	r.staged = nil
 
-	return append(parts, store.Part{Shard: r.state.Shard, Change: store.UnstageCopy, Dropped: true})
+	l.box.parts = append(l.box.parts, store.Part{Shard: r.state.Shard, Change: store.UnstageCopy, Dropped: true})
 }
 
 // serializeSwap appends the part that replaces the replica's data with the staged copy.
-func serializeSwap(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
+func serializeSwap(l *loop, r *Replica, fx *replica.Effect, _ *replica.Event) {
 	built := index.Enabled{Set: r.staged.indexes.Ready, Fields: r.staged.indexes.Fields}
 	if fx.LSN == 0 { // an empty snapshot stores nothing, not even its indexes' progress
 		built = index.Enabled{}
 	}
 	r.staged.indexes = index.Emptied(r.indexes, built)
-	r.contents, r.staged = *r.staged, nil
+	r.contents = *r.staged
+	r.staged = nil
 
-	return append(parts, store.Part{Shard: r.state.Shard, Last: fx.LSN, Change: store.SwapCopy, Wiped: true, AtOnce: true,
-		Aside: fx.Aside, Worth: fx.Worth})
+	l.box.parts = append(l.box.parts, store.Part{Shard: r.state.Shard, Last: fx.LSN, Change: store.SwapCopy,
+		Wiped: true, AtOnce: true, Aside: fx.Aside, Worth: fx.Worth})
 }
 
 // serializeSnapshotUsers appends the part for a chunk of a snapshot's users or events. A node that keeps no event log
 // still appends an empty part for a chunk of events, because the sender waits until each chunk is reported as stored.
-func serializeSnapshotUsers(parts []store.Part, l shard.Layout, r *Replica, fx *replica.Effect, _ int64) []store.Part {
+func serializeSnapshotUsers(l *loop, r *Replica, fx *replica.Effect, _ *replica.Event) {
 	c := targetOf(r, fx)
 	c.lastLSNs = allBuckets(shard.Unsettled)
 
-	target := storedCopy(l, r)
-	target.Counts, target.Reserved = &c.counts, &c.reserved
+	target := storedCopy(l.node.Layout, r)
+	target.Counts = &c.counts
+	target.Reserved = &c.reserved
 	part := store.RecordsPart(target, fx.Records)
 	c.users = store.Total(c.counts)
 	if r.keepsEvents {
 		part = store.WithEvents(part, target, fx.Entries)
 	}
-	changes := index.Derive(&c.indexes.Built, l, fx.Records, nil)
+	changes := index.Derive(&c.indexes.Built, l.node.Layout, fx.Records, nil)
 
-	return append(parts, stagedIf(fx, store.WithIndexChanges(part, target.Family, changes)))
+	l.box.parts = append(l.box.parts, stagedIf(fx, store.WithIndexChanges(part, target.Family, changes)))
 }
 
 // serializeSnapshotWindow appends the part for a chunk of a snapshot's recent writes, which are kept to recognize
 // retries (the request-id window).
-func serializeSnapshotWindow(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect,
-	now int64) []store.Part {
+func serializeSnapshotWindow(l *loop, r *Replica, fx *replica.Effect, e *replica.Event) {
 	s := r.state.Shard
-	stamp := requestIDStamp(r, fx.Entries[len(fx.Entries)-1].LSN, now)
+	stamp := requestIDStamp(r, fx.Entries[len(fx.Entries)-1].LSN, e.Now)
 	part := store.WindowPart(s, store.FamilyID(r.db, s), fx.Entries[0].LSN, store.EncodeWindow(fx.Entries, stamp))
 
-	return append(parts, stagedIf(fx, part))
+	l.box.parts = append(l.box.parts, stagedIf(fx, part))
 }
 
 // serializeSnapshotEnd appends the part that completes a snapshot.
-func serializeSnapshotEnd(parts []store.Part, _ shard.Layout, r *Replica, fx *replica.Effect, now int64) []store.Part {
+func serializeSnapshotEnd(l *loop, r *Replica, fx *replica.Effect, e *replica.Event) {
 	c := targetOf(r, fx)
 	c.epoch = fx.LastEpoch
 	c.lastLSNs = allBuckets(fx.LSN)
 
 	s := r.state.Shard
 	family := store.FamilyID(r.db, s)
-	part := store.SnapshotEndPart(s, family, fx, c.counts, store.EncodeWindow(fx.Entries, now))
+	part := store.SnapshotEndPart(s, family, fx, c.counts, store.EncodeWindow(fx.Entries, e.Now))
 	if fx.Staged && c.indexes.Ready != 0 { // in place, the wipe has stored the progress
 		part = store.WithProgress(part, family, &c.indexes.Built)
 	}
 
-	return append(parts, stagedIf(fx, part))
+	l.box.parts = append(l.box.parts, stagedIf(fx, part))
 }

@@ -93,9 +93,11 @@ func responseTimes(r *Replica, result shard.Result, lsn uint64, e *replica.Event
 	read = min(read, sequenced-received)
 
 	return []uint64{
-		wire.TimeOfQueue:  uint64(sequenced-received-read) / 1000,
-		wire.TimeOfRead:   uint64(read) / 1000,
-		wire.TimeOfBackup: uint64(replicated-sequenced) / 1000,
-		wire.TimeOfDisk:   uint64(e.Now-replicated) / 1000,
+		wire.TimeOfQueue:  microseconds(sequenced - received - read),
+		wire.TimeOfRead:   microseconds(read),
+		wire.TimeOfBackup: microseconds(replicated - sequenced),
+		wire.TimeOfDisk:   microseconds(e.Now - replicated),
 	}
 }
+
+func microseconds(ns int64) uint64 { return uint64(ns) / uint64(time.Microsecond) }

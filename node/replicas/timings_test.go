@@ -73,10 +73,11 @@ func TestSlowResponsesCarryTimings(t *testing.T) {
 func TestLateResponseSlowsBulkWork(t *testing.T) {
 	codec := wire.NewCodec()
 	for took, want := range map[int64]int{admit.Waited - 1: 0, admit.Waited: 1} {
-		box, storage := outbox{scratch: &wire.Message{}}, &bus.Storage{Waited: make(chan struct{}, 1)}
+		l := &loop{box: outbox{scratch: &wire.Message{}}}
+		storage := &bus.Storage{Waited: make(chan struct{}, 1)}
 		answer := &replica.Effect{Kind: replica.Answer, Caller: &bus.Caller{Conn: &bus.Conn{Codec: codec}}}
-		queueFrames(&box, &Replica{codec: codec}, answer, &replica.Event{Now: took})
-		flushOutbox(storage, nil, &outbox{waited: box.waited})
+		sendAnswer(l, &Replica{codec: codec}, answer, &replica.Event{Now: took})
+		flushOutbox(storage, nil, &outbox{waited: l.box.waited})
 		if len(storage.Waited) != want {
 			t.Errorf("after %d ns: got %d reports, want %d", took, len(storage.Waited), want)
 		}
