@@ -9,323 +9,251 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
-	"tandem/wire"
 	"tandem/wire/host"
 )
 
 const (
-	idleTimeout       = time.Second // the WAL reader is closed after this long without work
-	holdRenewInterval = int64(time.Second)
+	idleTimeout       = time.Second        // the WAL reader is closed after this long without work
+	holdRenewInterval = int64(time.Second) // well below shard.HoldFor
 )
 
-// catchUpSession is the state of all catch-ups of one peer.
+// catchUpSession is the state of all catch-ups of one peer. Its times are in ns on the node's clock.
 type catchUpSession struct {
-	repairs   shard.Repairs
-	requests  []bus.CatchUp        // by shard: the catch-up in progress, if any
-	snapshots []snapshot           // by shard
-	reader    chan disk.WALRequest // nil while the WAL reader is closed
+	node    *bus.Node
+	loops   *bus.Replicas
+	storage *bus.Storage
+	link    *bus.Link
+	peer    int
 
-	stream        uint64 // number of the data connection on which the last chunk was sent
-	lastSentAt    int64  // when the last chunk was sent, in ns on the node's clock
-	lastBytes     int
-	maxChunkBytes int // size limit of the next chunk
+	repairs       shard.Repairs
+	requests      []bus.CatchUp        // by shard: the catch-up in progress, if any
+	snapshots     []snapshot           // by shard
+	reader        chan disk.WALRequest // nil while the WAL reader is closed
 	holdRenewedAt int64
+
+	// The last chunk, from which the pause and the size limit of the next one follow.
+	stream        uint64 // number of the data connection on which it was sent
+	lastSentAt    int64
+	lastBytes     int
+	maxChunkBytes int
+
+	paused bool
+	timer  *time.Timer // ends the pause, or else fires every idleTimeout
 }
 
 // RunCatchUp sends WAL entries or snapshots to a peer, one chunk at a time, in the order that shard.Repairs decides.
-// After the peer has stored a chunk, it pauses for as long as the chunk took, or longer if the rate limit or
-// bus.BulkPause requires it. The pause leaves capacity for client requests (rule R17).
+// It pauses between chunks, to leave capacity for client requests (rule R17).
 func RunCatchUp(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, peer int) {
-	link := peers.Links[peer].Load()
-	c := catchUpSession{
+	c := &catchUpSession{
+		node:      node,
+		loops:     loops,
+		storage:   storage,
+		link:      peers.Links[peer].Load(),
+		peer:      peer,
 		requests:  make([]bus.CatchUp, node.Layout.Shards),
 		snapshots: make([]snapshot, node.Layout.Shards),
+		timer:     time.NewTimer(idleTimeout),
 	}
-	timer := time.NewTimer(idleTimeout)
-	paused := false
 
 	for {
-		// Take all waiting requests first, so that the WAL reader can serve their shards in one pass.
-		var next shard.Repair
-		due := false
-		if len(link.CatchUps) == 0 {
-			c.repairs, next, due = shard.NextRepair(c.repairs, !paused)
-		}
-
-		if !due {
-			select {
-			case request := <-link.CatchUps:
-				wasInFlight := c.repairs.Under.Stream > 0
-				c = handleCatchUp(node, storage, c, request)
-
-				if wasInFlight && c.repairs.Under.Stream == 0 {
-					took := time.Duration(host.Clock() - c.lastSentAt)
-					atRateLimit := time.Duration(c.lastBytes) * time.Second / time.Duration(node.Config.RepairMB<<20)
-					timer.Reset(max(took, atRateLimit-took, bus.BulkPause(node, took)))
-					paused = true
-				}
-
-			case <-timer.C:
-				if !paused && c.reader != nil && len(c.repairs.Waiting) == 0 {
-					close(c.reader)
-					c.reader = nil
-				}
-
-				paused = false
-				timer.Reset(idleTimeout)
-			}
-			continue
-		}
-
-		c = adjustChunkSize(c, link, next.Stream)
-		request := c.requests[next.Shard]
+		repair := awaitTurn(c)
+		adjustChunkSize(c, repair.Stream)
+		request := c.requests[repair.Shard]
 		request.MaxBytes = c.maxChunkBytes
 		started := host.Clock()
 
-		var size int
-		if next.Whole {
-			snap := c.snapshots[next.Shard]
+		if !repair.Whole {
+			size := sendEntries(c, request)
+			finishTurn(c, repair, started, size)
+			continue
+		}
+
+		// A snapshot reads all its chunks from one scan, which its first turn opens.
+		snap := &c.snapshots[repair.Shard]
+		if snap.scan == nil {
+			*snap = openSnapshot(loops, request)
 			if snap.scan == nil {
-				snap = openSnapshot(loops, request)
-				if snap.scan == nil {
-					continue // the epoch changed or the replica is corrupt; the replica will cancel this catch-up
-				}
-				snap.bytes = roomNeeded(node, storage.DB, next.Shard, snap.window)
-				snap.cursor, snap.err = store.NewCursor(*snap.scan)
+				continue // the epoch changed or the replica is corrupt; the replica will cancel this catch-up
 			}
-
-			var users []shard.Record
-			if snap.err == nil && !snap.cursor.Done {
-				users, snap.cursor, snap.err = store.ReadUsers(*snap.scan, snap.cursor, maxChunkUsers, request.MaxBytes)
-			}
-
-			var events []shard.Entry
-			if snap.err == nil && len(users) == 0 && snap.ends == nil && request.Version >= wire.Verifies {
-				events, snap.err = store.ReadEvents(*snap.scan, snap.lastEvent, snap.cursor.Last, maxChunkEvents,
-					request.MaxBytes)
-			}
-
-			if snap.err == nil {
-				snap, size = sendSnapshotChunk(node, loops, link, request, snap, users, events)
-			} else {
-				reportSnapshotError(node, loops, request, snap)
-			}
-			c.snapshots[next.Shard] = snap
-		} else {
-			size = sendEntries(node, loops, link, c.reader, request)
+			snap.bytes = roomNeeded(node, storage.DB, repair.Shard, snap.window)
+			snap.cursor, snap.err = store.NewCursor(*snap.scan)
 		}
 
-		if started-c.holdRenewedAt > holdRenewInterval {
-			c.holdRenewedAt = started
-			renewHold(storage, c, peer, started)
+		// It consists of the users, then the event log, and then the closing frames.
+		users := readUsers(snap, request)
+		var events []shard.Entry
+		if len(users) == 0 && mayHaveEvents(snap, request) {
+			events, snap.err = store.ReadEvents(*snap.scan, snap.lastEvent, snap.cursor.Last, maxChunkEvents,
+				request.MaxBytes)
 		}
-		if !next.AtOnce {
-			c.lastSentAt = started
-			c.lastBytes = size
+
+		var size int
+		switch {
+		case snap.err != nil:
+			reportSnapshotError(c, request, snap)
+		case len(users) > 0:
+			size = sendUsers(c, request, snap, users)
+		case len(events) > 0:
+			size = sendEvents(c, request, snap, events)
+		default:
+			size = sendClosingFrame(c, request, snap)
+		}
+		finishTurn(c, repair, started, size)
+	}
+}
+
+// awaitTurn handles the replicas' requests until a repair may send a chunk, and returns that repair.
+func awaitTurn(c *catchUpSession) shard.Repair {
+	for {
+		// Take all waiting requests first, so that the WAL reader can serve their shards in one pass.
+		if len(c.link.CatchUps) == 0 {
+			rest, next, due := shard.NextRepair(c.repairs, !c.paused)
+			c.repairs = rest
+			if due {
+				return next
+			}
+		}
+
+		select {
+		case request := <-c.link.CatchUps:
+			wasInFlight := hasChunkInFlight(c)
+			handleRequest(c, request)
+			if wasInFlight && !hasChunkInFlight(c) {
+				startPause(c)
+			}
+
+		case <-c.timer.C:
+			isIdle := !c.paused && len(c.repairs.Waiting) == 0
+			if isIdle && c.reader != nil {
+				close(c.reader)
+				c.reader = nil
+			}
+			c.paused = false
+			c.timer.Reset(idleTimeout)
 		}
 	}
 }
 
-// handleCatchUp starts, continues or ends a shard's catch-up.
-func handleCatchUp(node *bus.Node, storage *bus.Storage, c catchUpSession, request bus.CatchUp) catchUpSession {
+// hasChunkInFlight reports whether the session is waiting for the peer to store a chunk.
+func hasChunkInFlight(c *catchUpSession) bool { return c.repairs.Under.Stream > 0 }
+
+// startPause begins the pause after a chunk. It is as long as the chunk took, or longer if the rate limit or the node's
+// load requires it.
+func startPause(c *catchUpSession) {
+	took := time.Duration(host.Clock() - c.lastSentAt)
+	bytesPerSecond := c.node.Config.RepairMB << 20
+	atRateLimit := time.Duration(c.lastBytes) * time.Second / time.Duration(bytesPerSecond)
+
+	c.paused = true
+	c.timer.Reset(max(took, atRateLimit-took, bus.BulkPause(c.node, took)))
+}
+
+// handleRequest starts, continues or ends a shard's catch-up.
+func handleRequest(c *catchUpSession, request bus.CatchUp) {
 	s := request.Shard
 	fx := &request.Effect
 
-	// The peer is reading a snapshot back, which may take longer than a hold lasts.
-	ends := c.snapshots[s].ends
-	allSent := ends != nil && len(ends) == 0
-	if fx.Kind == replica.HoldWAL || (allSent && fx.Kind == replica.SendNextChunk) {
-		renewHold(storage, c, fx.To, host.Clock())
+	// The peer reads a whole snapshot back, which may take longer than a hold lasts. Other shards may send meanwhile.
+	storedAll := fx.Kind == replica.SendNextChunk && isAllSent(&c.snapshots[s])
+	if storedAll || fx.Kind == replica.HoldWAL {
+		renewHold(c, host.Clock())
 		c.repairs = shard.EndRepair(c.repairs, s)
-		return c
+		return
 	}
 
-	// SendNextChunk continues a snapshot; any other kind replaces the shard's previous request.
-	if fx.Kind != replica.SendNextChunk {
-		if scan := c.snapshots[s].scan; scan != nil {
-			store.CloseScan(*scan)
-		}
-		c.requests[s] = bus.CatchUp{}
-		c.snapshots[s] = snapshot{}
-	}
+	repair := shard.Repair{Shard: s, Stream: fx.Stream, AtOnce: fx.AtOnce, Urgent: fx.Urgent}
+	repair.Whole = fx.Kind != replica.SendRepair
 
 	switch fx.Kind {
-	case replica.ReleaseTurn:
-		c.repairs = shard.EndRepair(c.repairs, s)
-		return c
-
 	case replica.SendRepair:
-		c.requests[s] = request
-		if len(fx.Entries) > 0 {
-			break
+		replaceRequest(c, s, request)
+		if readsWAL(fx) {
+			announceRead(c, s, fx.LSN)
 		}
-		if c.reader == nil {
-			c.reader = make(chan disk.WALRequest, bus.CatchUpQueueSize)
-			go disk.RunWALReader(node, storage, c.reader)
-		}
-		c.reader <- disk.WALRequest{Shard: s, First: fx.LSN}
+		c.repairs = shard.AddRepair(c.repairs, repair)
 
 	case replica.SendSnapshot:
-		c.requests[s] = request
+		replaceRequest(c, s, request)
+		c.repairs = shard.AddRepair(c.repairs, repair)
+
+	case replica.SendNextChunk:
+		if c.requests[s].Effect.Kind == replica.SendSnapshot { // otherwise the snapshot was cancelled
+			c.repairs = shard.AddRepair(c.repairs, repair)
+		}
+
+	case replica.ReleaseTurn:
+		replaceRequest(c, s, bus.CatchUp{})
+		c.repairs = shard.EndRepair(c.repairs, s)
 	}
+}
 
-	isSnapshot := fx.Kind != replica.SendRepair
-	if isSnapshot && c.requests[s].Effect.Kind != replica.SendSnapshot { // the snapshot was already cancelled
-		return c
+// replaceRequest cancels the catch-up of shard s, if it has one, in favour of request.
+func replaceRequest(c *catchUpSession, s int, request bus.CatchUp) {
+	if scan := c.snapshots[s].scan; scan != nil {
+		store.CloseScan(*scan)
 	}
+	c.snapshots[s] = snapshot{}
+	c.requests[s] = request
+}
 
-	repair := shard.Repair{Shard: s, Stream: fx.Stream, Whole: isSnapshot, AtOnce: fx.AtOnce, Urgent: fx.Urgent}
-	c.repairs = shard.AddRepair(c.repairs, repair)
+// readsWAL reports whether an effect asks for entries from the WAL, rather than bringing them from the witness.
+func readsWAL(fx *replica.Effect) bool { return fx.Kind == replica.SendRepair && len(fx.Entries) == 0 }
 
-	return c
+// announceRead tells the WAL reader that the entries of shard s will be needed from the LSN first on. It starts the
+// reader if necessary.
+func announceRead(c *catchUpSession, s int, first uint64) {
+	if c.reader == nil {
+		c.reader = make(chan disk.WALRequest, bus.CatchUpQueueSize)
+		go disk.RunWALReader(c.node, c.storage, c.reader)
+	}
+	c.reader <- disk.WALRequest{Shard: s, First: first}
 }
 
 // adjustChunkSize sets the size limit of the next chunk, based on how long the last chunk delayed other traffic on the
 // connection. A new connection starts with the minimum size.
-func adjustChunkSize(c catchUpSession, link *bus.Link, stream uint64) catchUpSession {
+func adjustChunkSize(c *catchUpSession, stream uint64) {
 	if c.stream != stream {
 		c.stream = stream
 		c.maxChunkBytes = shard.PieceLeast
 		c.lastBytes = 0
 	}
 
-	if delay, ok := bus.Poll(link.QueueDelay); ok {
+	if delay, ok := bus.Poll(c.link.QueueDelay); ok {
 		c.maxChunkBytes = shard.NextPiece(c.maxChunkBytes, c.lastBytes, delay)
 	}
+}
 
-	return c
+// finishTurn records a chunk of size bytes, and renews the hold on the WAL if that is due.
+func finishTurn(c *catchUpSession, repair shard.Repair, started int64, size int) {
+	if started-c.holdRenewedAt > holdRenewInterval {
+		c.holdRenewedAt = started
+		renewHold(c, started)
+	}
+
+	if !repair.AtOnce { // a chunk that skips the queue causes no pause
+		c.lastSentAt = started
+		c.lastBytes = size
+	}
 }
 
 // renewHold tells the pruning loop which WAL segments to keep for the running catch-ups. Such a hold expires after
 // shard.HoldFor, so it must be renewed.
-func renewHold(storage *bus.Storage, c catchUpSession, peer int, now int64) {
-	hold := shard.LogHold{After: math.MaxUint64, Since: math.MaxInt64, Until: now + shard.HoldFor}
+func renewHold(c *catchUpSession, now int64) {
+	hold := shard.LogHold{After: math.MaxUint64, Since: math.MaxInt64, Until: now + shard.HoldFor} // keeps nothing yet
 
-	for s, request := range c.requests {
+	for s := range c.requests {
+		fx := &c.requests[s].Effect
 		switch {
 		case c.snapshots[s].scan != nil:
 			// The scan may lack the writes just before openedAt, so the WAL must keep those too.
 			hold.Since = min(hold.Since, c.snapshots[s].openedAt-shard.KeepLogFor)
-		case request.Effect.Kind == replica.SendRepair && len(request.Effect.Entries) == 0:
+		case readsWAL(fx):
 			reply := make(chan uint64, 1)
-			storage.IndexLookups <- bus.IndexLookup{Shard: s, LSN: request.Effect.LSN, Reply: reply}
+			c.storage.IndexLookups <- bus.IndexLookup{Shard: s, LSN: fx.LSN, Reply: reply}
 			hold.After = min(hold.After, <-reply)
 		}
 	}
 
 	// If the queue is full, the next renewal sends the hold again.
-	bus.Offer(storage.WALHolds, bus.WALHold{Peer: peer, Hold: hold})
-}
-
-const (
-	maxChunkEntries = 512
-	sendTimeout     = 5 * time.Second
-)
-
-// sendEntries sends the next entries that a backup is missing, from request.Effect.LSN up to at most
-// request.Effect.Applied, and reports the outcome to the replica. It returns the chunk's size in bytes.
-func sendEntries(node *bus.Node, loops *bus.Replicas, link *bus.Link, reader chan<- disk.WALRequest,
-	request bus.CatchUp) int {
-	s := request.Shard
-	fx := &request.Effect
-	if fx.AtOnce {
-		request.MaxBytes = 0 // no limit
-	}
-
-	entries, err := nextEntries(reader, request)
-	if err != nil {
-		node.Log.Info("the WAL no longer has the writes that the backup is missing; using the witness, or else a snapshot",
-			"shard", s, "reason", err)
-		loops.ByShard[s].In <- chunkOutcome(request, replica.RepairFailed, 0)
-		return 0
-	}
-
-	var frames []*wire.Message
-	if request.Version >= wire.Verifies {
-		frames = append(frames, agesFrame(request))
-	}
-	for rest := entries; len(rest) > 0; {
-		m := &wire.Message{}
-		rest = bus.NextAppend(m, s, fx.Epoch, 0, rest)
-		frames = append(frames, m)
-	}
-
-	size := sendChunk(link, fx.Stream, frames)
-	last := fx.LSN + uint64(len(entries)) - 1
-	loops.ByShard[s].In <- chunkOutcome(request, replica.RepairSent, last)
-
-	return size
-}
-
-// nextEntries returns the entries of the next chunk. They come from the WAL, unless the request has entries from the
-// witness. A MaxBytes of 0 means no limit.
-func nextEntries(reader chan<- disk.WALRequest, request bus.CatchUp) ([]shard.Entry, error) {
-	fx := &request.Effect
-	if len(fx.Entries) > 0 {
-		n := 0
-		for size := 0; n < min(len(fx.Entries), maxChunkEntries) && (request.MaxBytes == 0 || size < request.MaxBytes); n++ {
-			size += shard.ChangeSize(&fx.Entries[n])
-		}
-		return fx.Entries[:n], nil
-	}
-
-	reply := make(chan disk.WALResponse, 1)
-	reader <- disk.WALRequest{
-		Shard:      request.Shard,
-		History:    fx.History,
-		First:      fx.LSN,
-		Last:       fx.Applied,
-		MaxEntries: maxChunkEntries,
-		MaxBytes:   request.MaxBytes,
-		Reply:      reply,
-	}
-	response := <-reply
-
-	return response.Entries, response.Err
-}
-
-// chunkOutcome returns the event that tells a replica how its catch-up request ended.
-func chunkOutcome(request bus.CatchUp, kind replica.EventKind, lsn uint64) []*replica.Event {
-	fx := &request.Effect
-
-	return []*replica.Event{{Kind: kind, Shard: request.Shard, Node: fx.To, Stream: fx.Stream, Epoch: fx.Epoch,
-		LSN: lsn}}
-}
-
-// agesFrame returns the frame that tells a backup the expiry times of the request ids in the entries sent next.
-func agesFrame(request bus.CatchUp) *wire.Message {
-	m := newChunkFrame(wire.Ages, request)
-	m.Expiry = request.Ages
-
-	return m
-}
-
-// newChunkFrame returns a frame with the shard and the epoch of a request.
-func newChunkFrame(kind wire.Kind, request bus.CatchUp) *wire.Message {
-	return &wire.Message{Kind: kind, Shard: uint64(request.Shard), Epoch: request.Effect.Epoch}
-}
-
-// sendChunk queues the frames of a chunk, followed by a ping that measures how long the chunk delays other traffic. It
-// returns the frames' approximate size in bytes. If the peer does not read them in time, send closes the connection.
-// After reconnecting, the replicas compare their log positions and continue from there.
-func sendChunk(link *bus.Link, stream uint64, frames []*wire.Message) int {
-	timeout := time.After(sendTimeout)
-
-	ping := &wire.Message{Kind: wire.Ping, ID: uint64(host.Clock())}
-	size := 0
-	for _, m := range append(frames, ping) {
-		select {
-		case link.Out <- []bus.Outbound{{Stream: stream, Message: m}}:
-		case <-timeout:
-			bus.BreakLink(link, stream)
-			return size
-		}
-
-		for i := range m.Entries {
-			size += shard.ChangeSize((*shard.Entry)(&m.Entries[i]))
-		}
-		size += bus.RecordsSize(m.Records)
-	}
-
-	return size
+	bus.Offer(c.storage.WALHolds, bus.WALHold{Peer: c.peer, Hold: hold})
 }

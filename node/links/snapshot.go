@@ -64,61 +64,90 @@ func roomNeeded(node *bus.Node, db store.DB, s int, window []replica.Chunk) uint
 
 // reportSnapshotError tells the replica that its shard could not be read. Unless the cause is corruption, the report is
 // delayed, so that the disk has time to recover before the retry. The catch-ups of other shards wait meanwhile.
-func reportSnapshotError(node *bus.Node, loops *bus.Replicas, request bus.CatchUp, snap snapshot) {
+func reportSnapshotError(c *catchUpSession, request bus.CatchUp, snap *snapshot) {
 	s := request.Shard
-	inbox := loops.ByShard[s].In
+	inbox := c.loops.ByShard[s].In
 
 	if store.IsCorruption(snap.err) {
-		node.Log.Error("the shard cannot be read for a snapshot", "shard", s, "error", snap.err)
+		c.node.Log.Error("the shard cannot be read for a snapshot", "shard", s, "error", snap.err)
 		inbox <- []*replica.Event{{Kind: replica.DataDamaged, Shard: s, Reason: snap.err.Error()}}
 		return
 	}
 
-	node.Log.Error("the shard cannot be read for a snapshot; retrying", "shard", s, "error", snap.err)
+	c.node.Log.Error("the shard cannot be read for a snapshot; retrying", "shard", s, "error", snap.err)
 	failed := chunkOutcome(request, replica.RepairFailed, snap.cursor.Last)
 	time.AfterFunc(bus.DiskRetryInterval, func() { inbox <- failed })
 }
 
-// sendSnapshotChunk sends the next chunk of a snapshot, and returns its size in bytes. Users are sent first, then the
-// event log, and then one closing frame per call. The closing frames carry the users' checksum, the recent request ids
-// and the epoch history. The last call reports the snapshot's LSN to the replica.
-func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, request bus.CatchUp, snap snapshot,
-	users []shard.Record, events []shard.Entry) (snapshot, int) {
+// readUsers returns the users of a snapshot's next chunk. It returns none after the last user, or after an error.
+func readUsers(snap *snapshot, request bus.CatchUp) []shard.Record {
+	if snap.err != nil || snap.cursor.Done {
+		return nil
+	}
+
+	var users []shard.Record
+	users, snap.cursor, snap.err = store.ReadUsers(*snap.scan, snap.cursor, maxChunkUsers, request.MaxBytes)
+
+	return users
+}
+
+// mayHaveEvents reports whether a snapshot whose users are sent should go on to read the event log.
+func mayHaveEvents(snap *snapshot, request bus.CatchUp) bool {
+	isClosing := snap.ends != nil
+
+	return snap.err == nil && !isClosing && request.Version >= wire.Verifies
+}
+
+// isAllSent reports whether the last closing frame of a snapshot was sent.
+func isAllSent(snap *snapshot) bool { return snap.ends != nil && len(snap.ends) == 0 }
+
+// beginChunk returns the frames that precede a chunk's own: wire.SnapBegin for the first chunk, and none for the rest.
+func beginChunk(request bus.CatchUp, snap *snapshot) []*wire.Message {
+	if snap.begun {
+		return nil
+	}
+	snap.begun = true
+
+	begin := newChunkFrame(wire.SnapBegin, request)
+	begin.LSN = snap.cursor.Last
+	begin.Bytes = snap.bytes
+
+	return []*wire.Message{begin}
+}
+
+// sendUsers sends a chunk of a snapshot's users, and returns its size in bytes.
+func sendUsers(c *catchUpSession, request bus.CatchUp, snap *snapshot, users []shard.Record) int {
+	data := newChunkFrame(wire.SnapData, request)
+	for _, user := range users {
+		data.Records = append(data.Records, wire.Record(user))
+	}
+	snap.digest = shard.AddDigests(snap.digest, shard.DigestOf(users))
+
+	progress := chunkOutcome(request, replica.SnapshotProgress, 0) // for REPAIR and MOVES
+	progress[0].Digest = snap.digest
+	c.loops.ByShard[request.Shard].In <- progress
+
+	return sendChunk(c.link, request.Effect.Stream, append(beginChunk(request, snap), data))
+}
+
+// sendEvents sends a chunk of a snapshot's event log, and returns its size in bytes.
+func sendEvents(c *catchUpSession, request bus.CatchUp, snap *snapshot, events []shard.Entry) int {
+	data := newChunkFrame(wire.SnapEvents, request)
+	for _, event := range events {
+		data.Entries = append(data.Entries, wire.Entry(event))
+	}
+	snap.lastEvent = events[len(events)-1].LSN
+
+	return sendChunk(c.link, request.Effect.Stream, append(beginChunk(request, snap), data))
+}
+
+// sendClosingFrame sends the next closing frame of a snapshot, and returns its size in bytes. The users' checksum
+// precedes the first one. After the last one, it reports the snapshot's LSN to the replica.
+func sendClosingFrame(c *catchUpSession, request bus.CatchUp, snap *snapshot) int {
+	s := request.Shard
 	last := snap.cursor.Last
-
-	var frames []*wire.Message
-	if !snap.begun {
-		snap.begun = true
-
-		begin := newChunkFrame(wire.SnapBegin, request)
-		begin.LSN = last
-		begin.Bytes = snap.bytes
-		frames = append(frames, begin)
-	}
-
-	if len(users) > 0 {
-		data := newChunkFrame(wire.SnapData, request)
-		for _, user := range users {
-			data.Records = append(data.Records, wire.Record(user))
-		}
-		snap.digest = shard.AddDigests(snap.digest, shard.DigestOf(users))
-
-		progress := chunkOutcome(request, replica.SnapshotProgress, 0) // for REPAIR and MOVES
-		progress[0].Digest = snap.digest
-		loops.ByShard[request.Shard].In <- progress
-
-		return snap, sendChunk(link, request.Effect.Stream, append(frames, data))
-	}
-
-	if len(events) > 0 {
-		data := newChunkFrame(wire.SnapEvents, request)
-		for _, event := range events {
-			data.Entries = append(data.Entries, wire.Entry(event))
-		}
-		snap.lastEvent = events[len(events)-1].LSN
-
-		return snap, sendChunk(link, request.Effect.Stream, append(frames, data))
-	}
+	users := store.Total(snap.cursor.Counts)
+	frames := beginChunk(request, snap)
 
 	if snap.ends == nil {
 		request.Ages = replica.AgesOf(snap.window, last, host.Clock())
@@ -126,22 +155,20 @@ func sendSnapshotChunk(node *bus.Node, loops *bus.Replicas, link *bus.Link, requ
 
 		if request.Version >= wire.Verifies {
 			sum := newChunkFrame(wire.SnapSum, request)
-			sum.Users = store.Total(snap.cursor.Counts) + snap.cursor.Reserved
+			sum.Users = users + snap.cursor.Reserved
 			sum.Checksum = snap.digest.Checksum
 			frames = append(frames, agesFrame(request), sum)
 		}
 	}
 
-	size := sendChunk(link, request.Effect.Stream, append(frames, snap.ends[0]))
+	size := sendChunk(c.link, request.Effect.Stream, append(frames, snap.ends[0]))
 	snap.ends = snap.ends[1:]
-	if len(snap.ends) == 0 {
-		s := request.Shard
-		node.Log.Info("the backup was sent the whole shard as a "+
-			"snapshot", "shard", s, "lsn", last, "users", store.Total(snap.cursor.Counts))
-		loops.ByShard[s].In <- chunkOutcome(request, replica.RepairSent, last)
+	if isAllSent(snap) {
+		c.node.Log.Info("the backup was sent the whole shard as a snapshot", "shard", s, "lsn", last, "users", users)
+		c.loops.ByShard[s].In <- chunkOutcome(request, replica.RepairSent, last)
 	}
 
-	return snap, size
+	return size
 }
 
 // endFrames returns the closing frames of a snapshot. All but the last have LSN 0 and carry the request ids that have

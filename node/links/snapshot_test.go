@@ -18,26 +18,55 @@ func TestEndFramesFit(t *testing.T) {
 		window[i] = shard.Entry{Request: shard.RequestID{byte(i), byte(i >> 8)}, Result: shard.Created, ID: "u",
 			Name: strings.Repeat("n", 16000), LSN: uint64(i + 1), Epoch: 3}
 	}
-	f, got := bus.CatchUp{Shard: 5, Effect: replica.Effect{Epoch: 7}, MaxBytes: shard.RepairWindow}, 0
-	frames := endFrames(f, window, 2500, []shard.Position{{Epoch: 3, LSN: 1}})
+	request := bus.CatchUp{Shard: 5, Effect: replica.Effect{Epoch: 7}, MaxBytes: shard.RepairWindow}
+	const lsn = 2500
+	history := []shard.Position{{Epoch: 3, LSN: 1}}
+	frames := endFrames(request, window, lsn, history)
+
+	var entries uint64
 	for i, m := range frames {
-		if bytes := wire.NewCodec().AppendFrame(nil, m); len(bytes) > wire.MaxFrame/2 {
-			t.Fatalf("got a frame of %d bytes, want at most half of MaxFrame", len(bytes))
+		if size := len(wire.NewCodec().AppendFrame(nil, m)); size > wire.MaxFrame/2 {
+			t.Fatalf("frame %d: got %d bytes, want at most half of MaxFrame", i, size)
 		}
-		if last := i == len(frames)-1; (m.LSN == 2500) != last || (len(m.History) > 0) != last || m.Shard != 5 ||
-			m.Epoch != 7 {
-			t.Errorf("frame %d of %d: got LSN %d, history %v; want both in the last frame only", i, len(frames), m.LSN, m.History)
+		if m.Shard != 5 {
+			t.Errorf("frame %d: got shard %d, want 5", i, m.Shard)
 		}
-		for _, n := range m.Entries {
-			if got++; n.LSN != uint64(got) {
-				t.Fatalf("entry %d has LSN %d, want consecutive LSNs", got, n.LSN)
+		if m.Epoch != 7 {
+			t.Errorf("frame %d: got epoch %d, want 7", i, m.Epoch)
+		}
+
+		var wantLSN uint64
+		var wantEpochs int
+		if i == len(frames)-1 {
+			wantLSN = lsn
+			wantEpochs = len(history)
+		}
+		if m.LSN != wantLSN {
+			t.Errorf("frame %d of %d: got LSN %d, want %d", i, len(frames), m.LSN, wantLSN)
+		}
+		if len(m.History) != wantEpochs {
+			t.Errorf("frame %d of %d: got the history %v, want %d epochs", i, len(frames), m.History, wantEpochs)
+		}
+
+		for _, entry := range m.Entries {
+			entries++
+			if entry.LSN != entries {
+				t.Fatalf("entry %d has LSN %d, want consecutive LSNs", entries, entry.LSN)
 			}
 		}
 	}
-	if got != 2500 {
-		t.Errorf("got %d entries, want 2500", got)
+	if entries != lsn {
+		t.Errorf("got %d entries, want %d", entries, lsn)
 	}
-	if frames = endFrames(f, window, 0, nil); len(frames) != 1 || frames[0].LSN != 0 || len(frames[0].Entries) != 0 {
-		t.Errorf("empty shard: got frames %+v, want one empty frame", frames)
+
+	empty := endFrames(request, window, 0, nil)
+	if len(empty) != 1 {
+		t.Fatalf("empty shard: got %d frames, want 1", len(empty))
+	}
+	if got := empty[0].LSN; got != 0 {
+		t.Errorf("empty shard: got LSN %d, want 0", got)
+	}
+	if got := len(empty[0].Entries); got != 0 {
+		t.Errorf("empty shard: got %d entries, want none", got)
 	}
 }

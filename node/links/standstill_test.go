@@ -2,6 +2,7 @@ package links
 
 import (
 	"testing"
+	"time"
 
 	"tandem/node/bus"
 	"tandem/node/nodetest"
@@ -10,16 +11,20 @@ import (
 
 func TestAStandstillIsFoundAcrossConnections(t *testing.T) {
 	wiring := nodetest.Unopened(1)
+	pongs := []wire.Message{
+		{ID: uint64(1 * time.Second), Clock: int64(1 * time.Second)},
+		{ID: uint64(2 * time.Second), Clock: int64(5 * time.Second)},
+	}
 	for _, other := range []int{0, 2} {
 		link := &bus.Link{}
-		for _, pong := range []wire.Message{{ID: 1e9, Clock: 1e9}, {ID: 2e9, Clock: 5e9}} {
+		for _, pong := range pongs {
 			compareClocks(&endpoint{peers: &wiring.Peers, other: other, link: link}, &pong, int64(pong.ID))
 		}
 	}
 
 	close(wiring.Leaps)
 	RunStandstills(&wiring.Node, &wiring.Peers)
-	if got := wiring.Standstill.Load(); got.By != 3e9 {
+	if got := wiring.Standstill.Load(); time.Duration(got.By) != 3*time.Second {
 		t.Errorf("got %+v, want a standstill of 3 s", got)
 	}
 }
