@@ -161,20 +161,25 @@ func handleRequest(c *catchUpSession, request bus.CatchUp) {
 		return
 	}
 
-	repair := shard.Repair{Shard: s, Stream: fx.Stream, AtOnce: fx.AtOnce, Urgent: fx.Urgent}
-	repair.Whole = fx.Kind != replica.SendRepair
+	// SendNextChunk continues a snapshot. Any other request cancels the shard's previous one.
+	if fx.Kind != replica.SendNextChunk {
+		if scan := c.snapshots[s].scan; scan != nil {
+			store.CloseScan(*scan)
+		}
+		c.snapshots[s] = snapshot{}
+		c.requests[s] = bus.CatchUp{}
+	}
+
+	isSnapshot := fx.Kind != replica.SendRepair
+	repair := shard.Repair{Shard: s, Stream: fx.Stream, Whole: isSnapshot, AtOnce: fx.AtOnce, Urgent: fx.Urgent}
 
 	switch fx.Kind {
-	case replica.SendRepair:
-		replaceRequest(c, s, request)
+	case replica.SendRepair, replica.SendSnapshot:
+		c.requests[s] = request
+		c.repairs = shard.AddRepair(c.repairs, repair)
 		if readsWAL(fx) {
 			announceRead(c, s, fx.LSN)
 		}
-		c.repairs = shard.AddRepair(c.repairs, repair)
-
-	case replica.SendSnapshot:
-		replaceRequest(c, s, request)
-		c.repairs = shard.AddRepair(c.repairs, repair)
 
 	case replica.SendNextChunk:
 		if c.requests[s].Effect.Kind == replica.SendSnapshot { // otherwise the snapshot was cancelled
@@ -182,18 +187,8 @@ func handleRequest(c *catchUpSession, request bus.CatchUp) {
 		}
 
 	case replica.ReleaseTurn:
-		replaceRequest(c, s, bus.CatchUp{})
 		c.repairs = shard.EndRepair(c.repairs, s)
 	}
-}
-
-// replaceRequest cancels the catch-up of shard s, if it has one, in favour of request.
-func replaceRequest(c *catchUpSession, s int, request bus.CatchUp) {
-	if scan := c.snapshots[s].scan; scan != nil {
-		store.CloseScan(*scan)
-	}
-	c.snapshots[s] = snapshot{}
-	c.requests[s] = request
 }
 
 // readsWAL reports whether an effect asks for entries from the WAL, rather than bringing them from the witness.

@@ -11,15 +11,15 @@ import (
 // such a peer takes part in leases and in Raft.
 func isFromStore(conn *bus.Conn) bool { return conn.Peer >= 0 && conn.Store != 0 }
 
-// recordPing records that a peer has called. It also reports the peer's store to the view service, because it may be a
-// new store that must join Raft.
-func recordPing(node *bus.Node, peers *bus.Peers, conn *bus.Conn) {
-	if !isFromStore(conn) || !node.Started {
-		return
+// answerPing returns the response to a ping. For a peer, it also records the call, and reports the peer's store to the
+// view service, because it may be a new store that must join Raft.
+func answerPing(wiring *bus.Wiring, conn *bus.Conn, m *wire.Message) *wire.Message {
+	if isFromStore(conn) && wiring.Started {
+		bus.Offer(wiring.Peers.Views.Joins, bus.PeerProcess{Member: conn.Store})
+		wiring.Peers.CalledAt[conn.Peer].Store(new(host.Clock()))
 	}
 
-	bus.Offer(peers.Views.Joins, bus.PeerProcess{Member: conn.Store})
-	peers.CalledAt[conn.Peer].Store(new(host.Clock()))
+	return &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: host.Clock(), Text: *wiring.FailingChecks.Load()}
 }
 
 // forwardControl passes a Raft message to the view service, or a lease ping to the lease session. A frame is dropped if

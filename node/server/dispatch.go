@@ -7,7 +7,6 @@ import (
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 
@@ -26,8 +25,8 @@ func admitFrame(conn *bus.Conn, m *wire.Message) bool {
 	return true
 }
 
-// dispatch passes a valid frame on. If the frame is for a replica, dispatch returns it as an event, which the caller
-// sends with the next batch. Otherwise it returns nil.
+// dispatch passes on a valid frame other than a ping. If the frame is for a replica, dispatch returns it as an event,
+// which the caller sends with the next batch. Otherwise it returns nil.
 //
 // The caller decodes the next frame into m, so a goroutine gets a copy. Of m's memory, only that of m.Entries is
 // reused, so an event may share the rest.
@@ -64,10 +63,6 @@ func dispatch(wiring *bus.Wiring, from bus.Caller, m *wire.Message) *replica.Eve
 	case wire.Changes:
 		go serveChanges(wiring, conn, new(*m))
 
-	case wire.Ping:
-		recordPing(node, &wiring.Peers, conn)
-		pong := &wire.Message{Kind: wire.Pong, ID: m.ID, Clock: host.Clock(), Text: *wiring.FailingChecks.Load()}
-		bus.Deliver(conn, bus.Responses{Message: pong})
 	case wire.LeasePing, wire.Raft:
 		forwardControl(&wiring.Peers, conn, m)
 

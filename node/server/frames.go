@@ -58,8 +58,14 @@ func serveFrames(c client, hello *wire.Message) {
 		if err == nil {
 			err = decoder.Decode(m, body)
 		}
-		if err != nil {
-			endReading(conn, err)
+		switch {
+		case isMalformed(err):
+			bus.Deliver(conn, bus.Responses{Message: bus.ErrorFrame(0, wire.BadFrame, err.Error())})
+			return
+		case errors.Is(err, io.EOF):
+			awaitResponses(conn)
+			return
+		case err != nil:
 			return
 		}
 
@@ -75,6 +81,8 @@ func serveFrames(c client, hello *wire.Message) {
 		case !admitFrame(conn, m): // the connection has ended
 		case rejection != nil:
 			bus.Deliver(conn, bus.Responses{Message: rejection})
+		case m.Kind == wire.Ping:
+			bus.Deliver(conn, bus.Responses{Message: answerPing(wiring, conn, m)})
 		default:
 			event = dispatch(wiring, bus.Caller{Conn: conn, ID: m.ID, ReceivedAt: r.receivedAt}, m)
 		}
@@ -136,16 +144,6 @@ func sendBatchIfDue(replicas *bus.Replicas, r *frameReader) {
 		}
 	} else if mayBlock || len(r.batch) == maxRequestBatch {
 		r.batch = bus.SendRequests(replicas, r.batch)
-	}
-}
-
-// endReading does what the client is still owed after err has ended the reading of its connection.
-func endReading(conn *bus.Conn, err error) {
-	switch {
-	case isMalformed(err):
-		bus.Deliver(conn, bus.Responses{Message: bus.ErrorFrame(0, wire.BadFrame, err.Error())})
-	case errors.Is(err, io.EOF):
-		awaitResponses(conn)
 	}
 }
 

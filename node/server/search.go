@@ -56,7 +56,8 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	rejection = admitSearch(clients, m.ID, request.confirmed, usesIndex && !isReady)
 	began := time.Now()
 	if rejection != nil {
-		finishSearch(node, conn, scanned.Scan, began, rejection)
+		endScan(node, scanned.Scan, began)
+		deliverPage(conn, encodePage(conn.Codec, rejection))
 		return
 	}
 
@@ -85,7 +86,8 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	if err != nil {
 		response = reportFailedRead(node, replicas, m, int(m.Shard), &scanned, err, walk.IsCorrupt(&scanned, err))
 	}
-	finishSearch(node, conn, scanned.Scan, began, response)
+	endScan(node, scanned.Scan, began)
+	deliverPage(conn, encodePage(conn.Codec, response))
 }
 
 // admitSearch waits until the replica has confirmed a search's scan, and takes a slot of clients.Scans, which the
@@ -101,12 +103,11 @@ func admitSearch(clients *bus.Clients, id uint64, confirmed <-chan shard.Reply, 
 	return reserveScan(clients, id, nil)
 }
 
-// finishSearch closes a search's scan and sends its response. The client searches on when it gets the response, so a
-// pause in proportion to the work since began leaves the CPU to other requests.
-func finishSearch(node *bus.Node, conn *bus.Conn, scan store.Scan, began time.Time, response *wire.Message) {
+// endScan closes a search's scan, and pauses in proportion to the work since began. The client searches on when it gets
+// the response, so delaying that leaves the CPU to other requests.
+func endScan(node *bus.Node, scan store.Scan, began time.Time) {
 	store.CloseScan(scan)
 	time.Sleep(min(bus.BulkPause(node, time.Since(began)), maxSearchPause))
-	deliverPage(conn, encodePage(conn.Codec, response))
 }
 
 // validateQuery returns the error frame for an invalid search, or nil.
