@@ -122,7 +122,7 @@ func FoundingEntries(l shard.Layout, b Bootstrap) []SavedEntry {
 
 // InitialEntries returns the FoundingEntries of a cluster that has a founder of the oldest supported release.
 func InitialEntries(l shard.Layout, members []uint64) []SavedEntry {
-	return FoundingEntries(l, Bootstrap{Members: members})
+	return snapshotEntries(initialState(l, Bootstrap{Members: members}), members, 1)
 }
 
 func initialState(l shard.Layout, b Bootstrap) State {

@@ -21,7 +21,7 @@ func TickAfter(c *Service, now int64) int64 {
 	return interval - now%interval
 }
 
-// updateTimeouts recomputes what the rest of a step relies on: the election timeout, and whether this node is in contact.
+// updateTimeouts recomputes what a step relies on: the election timeout, and whether this node is in contact.
 func updateTimeouts(c Service, e *Event) Service {
 	if e.Kind == Ticked {
 		c.patience = e.Patience

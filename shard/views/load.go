@@ -175,7 +175,9 @@ func LedAlone(saved []SavedEntry, l shard.Layout, node int, rules map[uint64]Ent
 			continue
 		}
 
-		if c, err = replayEntry(c, entry); err != nil {
+		var out []Effect
+		c, out = applyEntry(c, entry, nil)
+		if err := haltError(out); err != nil {
 			return alone, err
 		}
 		if entry.GetIndex() <= hardState.GetCommit() {

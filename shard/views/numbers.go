@@ -99,7 +99,12 @@ func textOf(numbers []uint64) string {
 const viewFields = 4
 
 func appendView(numbers []uint64, v shard.View) []uint64 {
-	return append(numbers, v.Epoch, uint64(v.Leader), uint64(v.Backup), numberOf(v.InSync))
+	inSync := uint64(0)
+	if v.InSync {
+		inSync = 1
+	}
+
+	return append(numbers, v.Epoch, uint64(v.Leader), uint64(v.Backup), inSync)
 }
 
 func readView(r *reader) shard.View {

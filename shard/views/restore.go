@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"tandem/internal/unpack"
 	"tandem/shard"
 )
@@ -25,7 +23,9 @@ func LastState(c Service) (State, uint64, error) {
 	}
 
 	for _, entry := range entries {
-		if c, err = replayEntry(c, entry); err != nil {
+		var out []Effect
+		c, out = applyEntry(c, entry, nil)
+		if err := haltError(out); err != nil {
 			return State{}, 0, err
 		}
 	}
@@ -33,16 +33,15 @@ func LastState(c Service) (State, uint64, error) {
 	return c.State, c.hardState.GetTerm(), nil
 }
 
-// replayEntry is applyEntry for a service that does not run. It returns ErrVersion if the entry cannot be read.
-func replayEntry(c Service, entry *raftpb.Entry) (Service, error) {
-	c, out := applyEntry(c, entry, nil)
-	for _, effect := range out {
+// haltError returns the cause of a Halt among some effects, or nil.
+func haltError(effects []Effect) error {
+	for _, effect := range effects {
 		if effect.Kind == Halt {
-			return c, effect.Err
+			return effect.Err
 		}
 	}
 
-	return c, nil
+	return nil
 }
 
 // SavedLayout returns the layout with which to load the saved state of a stopped store. It reads the number of nodes

@@ -61,7 +61,8 @@ func stateNumbers(state State) []uint64 {
 	}
 
 	numbers = append(numbers, state.Index, state.Version)
-	numbers = append(numbers, binary.BigEndian.Uint64(state.Incarnation[:8]), binary.BigEndian.Uint64(state.Incarnation[8:]))
+	numbers = append(numbers, binary.BigEndian.Uint64(state.Incarnation[:8]))
+	numbers = append(numbers, binary.BigEndian.Uint64(state.Incarnation[8:]))
 	numbers = append(numbers, uint64(len(state.Members)), uint64(len(state.Views)), uint64(len(state.Replaced)))
 
 	numbers = append(numbers, state.Members...)
@@ -133,7 +134,8 @@ func readState(data []byte, l shard.Layout) (State, error) {
 
 	state := readSections(r, l.Shards)
 	if accept(r, constrainedFormat) {
-		if state.Constraints, err = readConstraints(r); err != nil {
+		state.Constraints, err = readConstraints(r)
+		if err != nil {
 			return State{}, err
 		}
 	}
@@ -166,7 +168,8 @@ func readState(data []byte, l shard.Layout) (State, error) {
 	}
 
 	zones := state.Topology.Zones
-	if state.Topology, err = readTopology(r.rest, l.Shards); err != nil {
+	state.Topology, err = readTopology(r.rest, l.Shards)
+	if err != nil {
 		return State{}, err
 	}
 	state.Topology.Zones = zones
