@@ -64,7 +64,7 @@ func startLoops(loaded startup.Loaded) {
 	storage := &wiring.Storage
 	peers := &wiring.Peers
 
-	verdicts, err := store.ReadVerdicts(wiring.Config.Data)
+	verdicts, err := store.ReadScrubResults(wiring.Config.Data)
 	if err != nil {
 		wiring.Log.Warn("cannot read the saved results of comparing replicas; all shards will be compared again",
 			"error", err)
@@ -135,7 +135,7 @@ func newSessions(loaded startup.Loaded) lease.Sessions {
 // assignReplicas adds the replica loops to wiring, and returns the replicas of each loop. It creates a replica for
 // every shard, because any shard may later move to this node. The shards that the node holds now are assigned first,
 // round-robin, so that the actual load is spread evenly.
-func assignReplicas(loaded startup.Loaded, verdicts map[int]store.Verdict) [][]replicas.Replica {
+func assignReplicas(loaded startup.Loaded, verdicts map[int]store.ScrubResult) [][]replicas.Replica {
 	wiring, stored := loaded.Wiring, loaded.Replicas
 	wiring.ByShard = slices.Clone(wiring.ByShard) // connections that were accepted early still read the old slice
 

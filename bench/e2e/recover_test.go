@@ -171,9 +171,9 @@ func TestRecoverAfterAFailedStart(t *testing.T) {
 		t.Fatal("the dry run changed the data directories")
 	}
 
-	succeed(t, store.WriteVerdicts(c.dataDirs()[2], map[int]store.Verdict{1: {Compared: 1}}))
+	succeed(t, store.WriteScrubResults(c.dataDirs()[2], map[int]store.ScrubResult{1: {Compared: 1}}))
 	nodeCommand(t, recoverArgs(c.dataDirs(2, 0, 1)), 0, "start all nodes")
-	if verdicts, err := store.ReadVerdicts(c.dataDirs()[2]); err != nil || len(verdicts) > 0 {
+	if verdicts, err := store.ReadScrubResults(c.dataDirs()[2]); err != nil || len(verdicts) > 0 {
 		t.Errorf("got scrub results %v from before the restore (error: %v), want none", verdicts, err)
 	}
 	c.launchNodes()

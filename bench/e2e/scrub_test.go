@@ -143,7 +143,7 @@ func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 
 	for _, name := range []string{"db-0", "db-1"} {
 		awaitText(t, "the verdicts of "+name, func() (string, error) {
-			verdicts, err := store.ReadVerdicts(filepath.Join(c.plan.Dir, name))
+			verdicts, err := store.ReadScrubResults(filepath.Join(c.plan.Dir, name))
 			return verdicts[0].Dispute, err
 		}, "users")
 	}
@@ -190,7 +190,7 @@ func TestOutOfSyncReplicaCanBeKept(t *testing.T) {
 	createMany(t, c, 300, 20)
 	c.awaitAdvice("db-0 leads the shard without a backup", "Keep a replica that is out of sync")
 	awaitText(t, "the verdict of db-0", func() (string, error) {
-		verdicts, err := store.ReadVerdicts(short)
+		verdicts, err := store.ReadScrubResults(short)
 		return fmt.Sprint(verdicts[0].Alone), err
 	}, "true")
 	c.kill(0)

@@ -8,7 +8,7 @@ import (
 	"tandem/wire/textapi"
 )
 
-func TestADroppedCopyIsReportedByItsWorth(t *testing.T) {
+func TestADroppedCopyIsReportedByItsKind(t *testing.T) {
 	for c, hints := range map[textapi.AsideCopy]int{{}: 1, {Leftover: true}: 0, {LostWrites: true}: 0} {
 		status := textapi.Status{Node: "db-0", SetAside: []textapi.AsideCopy{c}}
 		if got := droppedCopyHints(status); len(got) != hints {

@@ -93,7 +93,7 @@ func changeFamily(node *bus.Node, storage *bus.Storage, part store.Part, done ch
 		return
 	}
 
-	proof := part.Worth == replica.Proof
+	proof := part.AsideKind == replica.Proof
 	if part.Aside && shard.FateOf(shard.Stake{Dropped: true, Proof: proof, NoRoom: bus.Room(storage) < 0}) == shard.Erase {
 		part.Aside = false
 		logAside(node, &part, "", store.ErrFull)
@@ -106,7 +106,7 @@ func changeFamily(node *bus.Node, storage *bus.Storage, part store.Part, done ch
 		// The earlier files are worth keeping even if the flush has failed. But lost writes are a copy's latest.
 		var path string
 		if err == nil || !proof {
-			path, err = store.SetCopyAside(storage.DB, s, part.Worth)
+			path, err = store.SetCopyAside(storage.DB, s, part.AsideKind)
 		}
 		if err != nil && proof {
 			done <- fmt.Errorf("setting aside the only copy of lost writes to shard %d: %w", s, err)
@@ -142,10 +142,10 @@ func logAside(node *bus.Node, part *store.Part, path string, err error) {
 	switch {
 	case err != nil:
 		log.Warn("a copy of a shard is dropped, and cannot be set aside", "error", err)
-	case part.Worth == replica.Proof:
+	case part.AsideKind == replica.Proof:
 		log.Error(`the cluster has lost acknowledged writes; a copy with them is kept for "tandem-node export"`,
 			"path", path)
-	case part.Worth == replica.Leftover:
+	case part.AsideKind == replica.Leftover:
 		log.Info("a leftover copy of a shard is set aside", "path", path, "for", keepFor)
 	default:
 		log.Warn(`a dropped copy of a shard is set aside; "tandem-node export" reads its users`, "path", path, "for", keepFor)

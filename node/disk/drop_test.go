@@ -239,7 +239,7 @@ func TestLostWritesAreDroppedOnlyOnceTheyAreSetAside(t *testing.T) {
 	awaitReports(t, stored, 1)
 
 	part, done := dropPart(0), make(chan error, 1)
-	part.Aside, part.Worth = true, replica.Proof
+	part.Aside, part.AsideKind = true, replica.Proof
 	current := filepath.Join(w.Config.Data, "CURRENT") // an extract needs it, but the open store does not
 	if err := os.Rename(current, current+".hidden"); err != nil {
 		t.Fatal(err)

@@ -41,7 +41,7 @@ func (flags Discard) Run(out io.Writer) error {
 		return err
 	}
 
-	verdicts, err := store.ReadVerdicts(flags.Data)
+	verdicts, err := store.ReadScrubResults(flags.Data)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (flags Discard) Run(out io.Writer) error {
 	if err = store.WriteMarks(flags.Data, marks); err != nil {
 		return err
 	}
-	if err = store.WriteVerdicts(flags.Data, verdicts); err != nil {
+	if err = store.WriteScrubResults(flags.Data, verdicts); err != nil {
 		return err
 	}
 	fmt.Fprintln(out, "discarded; the replica is rebuilt once this node is running and the other node leads the "+
@@ -81,7 +81,7 @@ func (flags Discard) Run(out io.Writer) error {
 }
 
 // checkDiscard returns why the replica of shard s must not be discarded, or nil.
-func checkDiscard(flags Discard, s int, verdict store.Verdict, mark shard.Mark) error {
+func checkDiscard(flags Discard, s int, verdict store.ScrubResult, mark shard.Mark) error {
 	exists, err := store.HasReplica(flags.Data, s)
 
 	switch {

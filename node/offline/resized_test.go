@@ -28,7 +28,7 @@ func resizedDirectory(t *testing.T) string {
 
 func TestDiscardOnANodeThatJoinedLater(t *testing.T) {
 	dir := resizedDirectory(t)
-	if err := store.WriteVerdicts(dir, map[int]store.Verdict{7: {Dispute: "they differ"}}); err != nil {
+	if err := store.WriteScrubResults(dir, map[int]store.ScrubResult{7: {Dispute: "they differ"}}); err != nil {
 		t.Fatal(err)
 	}
 

@@ -174,8 +174,8 @@ func rewrite(f Found, entries []views.SavedEntry, resized bool, format int) erro
 // different times. Results that found a difference are kept, because the replica that wins the recovery may be the one
 // with the wrong data.
 func forgetComparisons(dir string) error {
-	verdicts, _ := store.ReadVerdicts(dir) // like a node, ignore an unreadable file
-	maps.DeleteFunc(verdicts, func(_ int, v store.Verdict) bool { return v.Dispute == "" })
+	verdicts, _ := store.ReadScrubResults(dir) // like a node, ignore an unreadable file
+	maps.DeleteFunc(verdicts, func(_ int, v store.ScrubResult) bool { return v.Dispute == "" })
 
-	return store.WriteVerdicts(dir, verdicts)
+	return store.WriteScrubResults(dir, verdicts)
 }

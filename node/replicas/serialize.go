@@ -80,7 +80,7 @@ func serializeDrop(l *loop, r *Replica, fx *replica.Effect, _ *replica.Event) {
 	r.indexes = index.Emptied(r.indexes, index.Enabled{})
 
 	l.box.parts = append(l.box.parts, store.Part{Shard: r.state.Shard, Wiped: true, Change: store.RenewCopy,
-		AtOnce: true, Aside: fx.Aside, Worth: fx.Worth})
+		AtOnce: true, Aside: fx.Aside, AsideKind: fx.AsideKind})
 }
 
 // serializeSuffix appends the part that changes the writes that this node stores as the shard's witness.

@@ -44,21 +44,21 @@ type Copy struct {
 
 // Part is the serialized records that one shard, or the view service (Raft), contributes to a WAL batch.
 type Part struct {
-	Shard   int
-	Last    uint64 // LSN of the last entry
-	Entries int    // number of user writes
-	Records uint32 // number of RocksDB records in Bytes
-	Bytes   []byte
-	Wiped   bool            // the part deletes or replaces all data of the shard
-	Change  FamilyChange    // must be made first; 0 for none
-	Aside   bool            // the data that Change deletes is first set aside, if possible
-	Worth   replica.Worth   // of that data
-	Staged  bool            // the part writes to the shard's staged copy
-	Dropped bool            // the part only reports that the staged copy was dropped
-	AtOnce  bool            // report the part as stored only once it is in both the WAL and RocksDB
-	Raft    bool            // the part belongs to Raft's saved state, not to a shard
-	Suffix  SuffixWrite     // set if the part changes the log suffix that a witness stores
-	Done    chan<- struct{} // notified when the part is stored; needs a buffer of one; may be nil
+	Shard     int
+	Last      uint64 // LSN of the last entry
+	Entries   int    // number of user writes
+	Records   uint32 // number of RocksDB records in Bytes
+	Bytes     []byte
+	Wiped     bool              // the part deletes or replaces all data of the shard
+	Change    FamilyChange      // must be made first; 0 for none
+	Aside     bool              // the data that Change deletes is first set aside, if possible
+	AsideKind replica.AsideKind // of that data
+	Staged    bool              // the part writes to the shard's staged copy
+	Dropped   bool              // the part only reports that the staged copy was dropped
+	AtOnce    bool              // report the part as stored only once it is in both the WAL and RocksDB
+	Raft      bool              // the part belongs to Raft's saved state, not to a shard
+	Suffix    SuffixWrite       // set if the part changes the log suffix that a witness stores
+	Done      chan<- struct{}   // notified when the part is stored; needs a buffer of one; may be nil
 
 	// Replicated means that another node can restore the part, so its write may overlap others. It excludes AtOnce.
 	Replicated bool

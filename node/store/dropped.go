@@ -18,8 +18,8 @@ import (
 // from asidePrefix, because every release takes a directory with that prefix for a whole store.
 const droppedPrefix = "dropped-"
 
-// worthTags has the part of a dropped copy's name that records its worth. It is never modified.
-var worthTags = [...]string{replica.Uncertain: "-", replica.Leftover: "-leftover-", replica.Proof: "-lost-writes-"}
+// asideTags has the part of a dropped copy's name that records its kind. It is never modified.
+var asideTags = [...]string{replica.Uncertain: "-", replica.Leftover: "-leftover-", replica.Proof: "-lost-writes-"}
 
 var droppedName = regexp.MustCompile(`^` + droppedPrefix + `\d.*-shard-\d+$`)
 
@@ -31,7 +31,7 @@ func IsDroppedCopyOf(name string, s int) bool {
 }
 
 // SetCopyAside makes a lasting extract of shard s, and returns its path. The shard must have been flushed.
-func SetCopyAside(db DB, s int, worth replica.Worth) (string, error) {
+func SetCopyAside(db DB, s int, kind replica.AsideKind) (string, error) {
 	temp, err := Extract(db, s, nil)
 	defer os.RemoveAll(temp)
 	if err != nil {
@@ -46,7 +46,7 @@ func SetCopyAside(db DB, s int, worth replica.Worth) (string, error) {
 	}
 
 	stamp := time.Now().UTC().Format(asideTimeFormat)
-	path := filepath.Join(db.dir, droppedPrefix+stamp+worthTags[worth]+familyName(s))
+	path := filepath.Join(db.dir, droppedPrefix+stamp+asideTags[kind]+familyName(s))
 	if err == nil {
 		err = os.Rename(temp, path)
 	}
@@ -74,8 +74,8 @@ func describeCopies(dir string, names []string) []AsideCopy {
 			continue
 		}
 
-		c := AsideCopy{Path: filepath.Join(dir, name), Leftover: strings.Contains(name, worthTags[replica.Leftover]),
-			LostWrites: strings.Contains(name, worthTags[replica.Proof])}
+		c := AsideCopy{Path: filepath.Join(dir, name), Leftover: strings.Contains(name, asideTags[replica.Leftover]),
+			LostWrites: strings.Contains(name, asideTags[replica.Proof])}
 		c.Shard, _ = strconv.Atoi(name[strings.LastIndex(name, "-")+1:]) // it is only reported
 		files, _ := os.ReadDir(c.Path)                                   // what cannot be listed is not counted
 		for _, file := range files {

@@ -105,36 +105,35 @@ func syncParents(dir string) error {
 // AgesName is the file in the data directory that keeps shard.Ages across restarts.
 const AgesName = "ages.json"
 
-// ScrubsName is the file in the data directory that keeps the result of each shard's last scrub (a Verdict) across
-// restarts.
+// ScrubsName is the file in the data directory that keeps each shard's last ScrubResult across restarts.
 const ScrubsName = "scrub.json"
 
-// Verdict is the outcome of the last comparison of a shard's replicas.
-type Verdict struct {
+// ScrubResult is the outcome of the last comparison of a shard's replicas.
+type ScrubResult struct {
 	Compared int64  `json:"compared"`          // time of the comparison, in Unix ms
 	Dispute  string `json:"dispute,omitempty"` // how the replicas differ; "" if they are equal
 	Alone    bool   `json:"alone,omitempty"`   // the replicas differ, and this one leads with its backup out of sync
 }
 
-// ReadVerdicts returns the verdicts by shard. The map is empty, and never nil, if there is no file or it is unreadable.
-func ReadVerdicts(dir string) (map[int]Verdict, error) {
-	verdicts := map[int]Verdict{}
+// ReadScrubResults returns the results by shard. The map is empty, never nil, if the file is missing or unreadable.
+func ReadScrubResults(dir string) (map[int]ScrubResult, error) {
+	results := map[int]ScrubResult{}
 
 	text, err := os.ReadFile(filepath.Join(dir, ScrubsName))
 	if errors.Is(err, fs.ErrNotExist) {
-		return verdicts, nil
+		return results, nil
 	}
 	if err == nil {
-		err = Unseal(text, &verdicts)
+		err = Unseal(text, &results)
 	}
 	if err != nil {
-		return map[int]Verdict{}, fmt.Errorf("reading %s: %w", ScrubsName, err)
+		return map[int]ScrubResult{}, fmt.Errorf("reading %s: %w", ScrubsName, err)
 	}
 
-	return verdicts, nil
+	return results, nil
 }
 
-// WriteVerdicts durably replaces the file of verdicts.
-func WriteVerdicts(dir string, verdicts map[int]Verdict) error {
-	return WriteSealed(filepath.Join(dir, ScrubsName), verdicts)
+// WriteScrubResults durably replaces the file of results.
+func WriteScrubResults(dir string, results map[int]ScrubResult) error {
+	return WriteSealed(filepath.Join(dir, ScrubsName), results)
 }

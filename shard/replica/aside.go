@@ -2,18 +2,18 @@ package replica
 
 import "tandem/shard"
 
-// Worth says what a copy that is set aside may have that the cluster lacks.
-type Worth uint8
+// AsideKind says what a copy that is set aside may have that the cluster lacks.
+type AsideKind uint8
 
-// The values of Worth.
+// The values of AsideKind.
 const (
-	Uncertain Worth = iota // possibly acknowledged writes: it is corrupt, or a loss was accepted
-	Leftover               // nothing suggests that it has an acknowledged write
-	Proof                  // committed writes whose loss nobody has accepted (rule R95)
+	Uncertain AsideKind = iota // possibly acknowledged writes: it is corrupt, or a loss was accepted
+	Leftover                   // nothing suggests that it has an acknowledged write
+	Proof                      // committed writes whose loss nobody has accepted (rule R95)
 )
 
-// worthOfFormer judges a copy or a suffix that cannot be compared with the shard's log.
-func worthOfFormer(r *State) Worth {
+// asideKindOfFormer judges a copy or a suffix that cannot be compared with the shard's log.
+func asideKindOfFormer(r *State) AsideKind {
 	epoch := shard.EpochAt(r.Log.History, r.Log.Submitted)
 	if r.Log.Submitted == 0 && r.Keeping != nil {
 		epoch = r.Keeping.Suffix.Named
@@ -27,9 +27,9 @@ func worthOfFormer(r *State) Worth {
 	return Uncertain
 }
 
-// worthOfReplaced judges a log that is no prefix of the snapshot which end completes. A leader stores only committed
-// writes (invariant I1), and any other replica at most MaxPending that are not (I6).
-func worthOfReplaced(r *State, end *Event) Worth {
+// asideKindOfReplaced judges a log that is no prefix of the snapshot which end completes. A leader stores only
+// committed writes (invariant I1), and any other replica at most MaxPending that are not (I6).
+func asideKindOfReplaced(r *State, end *Event) AsideKind {
 	own, theirs := r.Log.History, end.Snapshot.History
 	last := r.Log.Submitted
 
@@ -40,7 +40,7 @@ func worthOfReplaced(r *State, end *Event) Worth {
 
 	salvaged := len(theirs) > 0 && theirs[0].LSN > max(committed, 1) // or its history was cut short
 	switch {
-	case salvaged || worthOfFormer(r) == Uncertain:
+	case salvaged || asideKindOfFormer(r) == Uncertain:
 		return Uncertain
 	case committed > end.LSN || shard.EpochAt(theirs, committed) != shard.EpochAt(own, committed):
 		return Proof

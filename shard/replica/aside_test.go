@@ -15,7 +15,7 @@ func TestWorthOfAReplacedLog(t *testing.T) {
 		tenure shard.Tenure
 		last   uint64
 		theirs []shard.Position
-		want   Worth
+		want   AsideKind
 	}{
 		"a former leader has one more write": {led, 101, forked, Proof},
 		"a backup has pending writes":        {backed, 100 + MaxPending, forked, Leftover},
@@ -26,8 +26,8 @@ func TestWorthOfAReplacedLog(t *testing.T) {
 		"the protocol records no tenures":    {shard.Tenure{}, 900, forked, Uncertain},
 	} {
 		r := State{Self: 1, Tenure: c.tenure, Log: Log{Submitted: c.last, History: forked[:1]}}
-		if got := worthOfReplaced(&r, &Event{LSN: 1000, Snapshot: &SnapshotPart{History: c.theirs}}); got != c.want {
-			t.Errorf("%s: got the worth %d, want %d", name, got, c.want)
+		if got := asideKindOfReplaced(&r, &Event{LSN: 1000, Snapshot: &SnapshotPart{History: c.theirs}}); got != c.want {
+			t.Errorf("%s: got the kind %d, want %d", name, got, c.want)
 		}
 	}
 }
@@ -36,7 +36,7 @@ func TestAWitnessThatMissedAnEpochSetsItsSuffixAside(t *testing.T) {
 	for name, c := range map[string]struct {
 		epoch, unbroken uint64
 		aside           bool
-		worth           Worth
+		kind            AsideKind
 	}{
 		"its leader has readmitted the backup": {3, 1, false, Leftover},
 		"its leader may have restarted first":  {4, 1, true, Leftover},
@@ -45,8 +45,8 @@ func TestAWitnessThatMissedAnEpochSetsItsSuffixAside(t *testing.T) {
 		next := &NewView{View: shard.View{Epoch: c.epoch, Backup: 1, InSync: true}, Tenure: shard.Tenure{Unbroken: c.unbroken}}
 		_, effects := drive(New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, Marker: 2, End: 9}}, 0),
 			Event{Kind: ViewLearnt, Now: 1, Features: FeaturesOf(shard.HealingSince), Learnt: next}, Event{Kind: SuffixDropDue})
-		if got := lastEffect(t, effects, Drop); got.Aside != c.aside || got.Worth != c.worth {
-			t.Errorf("%s: got aside %t and the worth %d", name, got.Aside, got.Worth)
+		if got := lastEffect(t, effects, Drop); got.Aside != c.aside || got.AsideKind != c.kind {
+			t.Errorf("%s: got aside %t and the kind %d", name, got.Aside, got.AsideKind)
 		}
 	}
 }

@@ -117,9 +117,9 @@ func dropCopy(r *State, aside bool, out []Effect) []Effect {
 	clearLog(&r.Log)
 	unverify(r)
 	if r.Damage.Reason != "" {
-		r.Worth = Uncertain
+		r.AsideKind = Uncertain
 	}
-	out = append(out, Effect{Kind: Drop, Aside: aside, Worth: r.Worth})
+	out = append(out, Effect{Kind: Drop, Aside: aside, AsideKind: r.AsideKind})
 
 	if r.Damage.Reason != "" {
 		r.Damage = Damage{At: r.Damage.At}

@@ -69,8 +69,8 @@ func onSnapshotEvent(r *State, e *Event, out []Effect) []Effect {
 	}
 	if replaced != shard.Keep {
 		window := r.Backing.Filled
-		worth := worthOfReplaced(r, r.Backing.End)
-		out = completeSnapshot(r, replaced == shard.SetAside, worth, out)
+		kind := asideKindOfReplaced(r, r.Backing.End)
+		out = completeSnapshot(r, replaced == shard.SetAside, kind, out)
 		remember(&r.Log.Window, window, nodesNeeded(r))
 	}
 
@@ -242,14 +242,14 @@ func persistPosition(e *Event, staged bool, out []Effect) []Effect {
 
 // completeSnapshot makes the received snapshot the replica's data. In place, the log position is written last, so
 // that an interrupted snapshot can be recognized.
-func completeSnapshot(r *State, aside bool, worth Worth, out []Effect) []Effect {
+func completeSnapshot(r *State, aside bool, kind AsideKind, out []Effect) []Effect {
 	e := r.Backing.End
 	staged := r.Backing.Receiving == StagedSnapshot
 	forgetSnapshot(&r.Backing)
 
 	if staged {
 		clearLog(&r.Log)
-		out = append(out, Effect{Kind: Swap, LSN: e.LSN, Aside: aside, Worth: worth})
+		out = append(out, Effect{Kind: Swap, LSN: e.LSN, Aside: aside, AsideKind: kind})
 	} else {
 		out = persistPosition(e, false, out)
 	}

@@ -19,7 +19,7 @@ func onView(r *State, e *Event, out []Effect) []Effect {
 	first := !r.Known
 	r.Stores = e.Learnt.Stores
 	r.Tenure = e.Learnt.Tenure
-	r.Worth = worthOfFormer(r)
+	r.AsideKind = asideKindOfFormer(r)
 	if HasRole(r) {
 		r.Superseded = r.View.InSync || r.Standing == Learning
 	}

@@ -136,7 +136,7 @@ func (w *simWorld) restoreFreshSnapshot() {
 
 // checkProof checks that a copy is said to prove a loss only if a disk has lost writes (rule R95).
 func (w *simWorld) checkProof(n *simNode, s int, fx *replica.Effect) {
-	if fx.Aside && fx.Worth == replica.Proof && w.trustsDisks(s) {
+	if fx.Aside && fx.AsideKind == replica.Proof && w.trustsDisks(s) {
 		w.fail("R95: node %d reports lost writes of shard %d, although no disk has forgotten any", n.number, s)
 	}
 }
