@@ -32,8 +32,8 @@ func readWords() (traceWords, error) {
 	}{{"../replica/event.go", replica.EventKind(0)}, {"../replica/event.go", replica.EffectKind(0)},
 		{"../lease/event.go", lease.EventKind(0)}, {"../lease/event.go", lease.EffectKind(0)},
 		{"../views/service.go", views.EventKind(0)}, {"../views/service.go", views.EffectKind(0)},
-		{"../place.go", shard.Notice(0)}, {"../record.go", shard.Refusal(0)}, {"../record.go", traceOp(0)},
-		{"../record.go", traceResult(0)}} {
+		{"../notice.go", shard.Notice(0)}, {"../reply.go", shard.Refusal(0)}, {"../change.go", traceOp(0)},
+		{"../reply.go", traceResult(0)}} {
 		file, err := parser.ParseFile(token.NewFileSet(), list.file, nil, 0)
 		if err != nil {
 			return nil, err
