@@ -59,8 +59,7 @@ func inOutcome(record field) field {
 	record.decode = func(d *decoder, m *Message) error {
 		err := readRecord(d, &m.Record, elements)
 		if NamesField(m.Result) {
-			m.Detail = m.Record.Email
-			m.Record.Email = ""
+			m.Detail = m.Record.Email // which keeps it too, for programs that predate Detail
 		}
 		return err
 	}
