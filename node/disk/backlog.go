@@ -85,11 +85,14 @@ func dueInTurn(b backlog, turn int) []int {
 // inputEmpty tells whether the RocksDB loop's input channel is empty. If it is not, the due queue goes first, because
 // the writes that a scan waits for may still be in that channel.
 func takeNext(b backlog, inputEmpty bool) (rest backlog, s int, taken shardBacklog) {
-	b.lastWasPriority = len(b.due) == 0 || inputEmpty && len(b.priority) > 0 && !b.lastWasPriority
+	priorityIsNext := inputEmpty && len(b.priority) > 0 && !b.lastWasPriority
+	b.lastWasPriority = priorityIsNext || len(b.due) == 0
 	if b.lastWasPriority {
-		s, b.priority = b.priority[0], b.priority[1:]
+		s = b.priority[0]
+		b.priority = b.priority[1:]
 	} else {
-		s, b.due = b.due[0], b.due[1:]
+		s = b.due[0]
+		b.due = b.due[1:]
 	}
 
 	b, taken = takeShard(b, s)

@@ -21,7 +21,7 @@ type commit struct {
 
 // isExclusive reports whether the write of w.group may overlap no other. Without direct I/O none may, because Linux
 // reports a failed write to only one of several syncs.
-func isExclusive(storage *bus.Storage, w *walLoop) bool {
+func isExclusive(w *walLoop) bool {
 	untimed := w.turn.Blocking == 0 // RunHealth would not notice a request that waits behind it
 	for i := range w.group {
 		if untimed || !w.group[i].Replicated {
@@ -29,11 +29,11 @@ func isExclusive(storage *bus.Storage, w *walLoop) bool {
 		}
 	}
 
-	return !store.StateOf(w.log).Direct || !host.IsClosed(storage.MayOverlap)
+	return !store.StateOf(w.log).Direct || !host.IsClosed(w.storage.MayOverlap)
 }
 
 // startCommit starts to write w.batch, and empties the group.
-func startCommit(storage *bus.Storage, w *walLoop) (err error) {
+func startCommit(w *walLoop) (err error) {
 	now := host.Clock()
 	note := store.LastSynced(w.log, w.synced.Boot)
 	if pipeline.Inline(w.pipeline) {
@@ -43,7 +43,7 @@ func startCommit(storage *bus.Storage, w *walLoop) (err error) {
 		w.log, err = store.Submit(w.appender, w.log, w.batch, w.pipeline.InFlight)
 	}
 
-	w.pipeline = pipeline.Start(w.pipeline, isExclusive(storage, w), now)
+	w.pipeline = pipeline.Start(w.pipeline, isExclusive(w), now)
 	w.commits = append(w.commits, commit{
 		group:   slices.Clone(w.group),
 		note:    note,
@@ -58,14 +58,41 @@ func startCommit(storage *bus.Storage, w *walLoop) (err error) {
 	return err
 }
 
-// awaitCommits handles w.appended, and then further results until another write may start. If drain is set, that means
-// until none is in flight.
-func awaitCommits(replicas *bus.Replicas, storage *bus.Storage, w *walLoop, drain bool) error {
+// settleCommits waits for all writes in flight, if needed is set or the group's write may overlap no other.
+func settleCommits(w *walLoop, needed bool) error {
+	if len(w.commits) == 0 {
+		return nil
+	}
+	if !needed && !isExclusive(w) {
+		return nil
+	}
+
+	if err := awaitCommits(w, allStored); err != nil {
+		return err
+	}
+	if w.turn.Blocking > 0 { // the writes that have arrived meanwhile need not wait for yet another sync
+		w.group = collectGroup(w.group, w.storage.Disk)
+	}
+
+	return nil
+}
+
+// commitGoal is what awaitCommits waits for.
+type commitGoal int
+
+const (
+	nextMayStart commitGoal = iota // another write may start, beside those that are still in flight
+	allStored                      // no write is in flight
+)
+
+// awaitCommits handles w.appended, and then further results until it has reached its goal. Each write that is durable,
+// along with all earlier ones, goes to the RocksDB loop and is then acknowledged.
+func awaitCommits(w *walLoop, until commitGoal) error {
 	for {
 		result := w.appended
 		w.appended = store.Appended{}
 		if result == (store.Appended{}) {
-			if pipeline.MayStart(w.pipeline, drain, host.Clock()) {
+			if pipeline.MayStart(w.pipeline, until == allStored, host.Clock()) {
 				return nil
 			}
 			result = <-w.appender.Done
@@ -75,36 +102,38 @@ func awaitCommits(replicas *bus.Replicas, storage *bus.Storage, w *walLoop, drai
 		}
 
 		var stored int
-		w.pipeline, stored = pipeline.Finish(w.pipeline, int(result.Sequence-w.commits[0].note.Sequence), result.Took)
+		place := int(result.Sequence - w.commits[0].note.Sequence) // the writes in flight have consecutive numbers
+		w.pipeline, stored = pipeline.Finish(w.pipeline, place, result.Took)
 		for range stored {
 			// Only an exclusive write needs its batch here, so w.batch has not been reused.
 			c := w.commits[0]
-			if err := sendToRocksDB(storage, c.group, w.batch, c.note.Sequence); err != nil {
+			if err := sendToRocksDB(w.storage, c.group, w.batch, c.note.Sequence); err != nil {
 				return err
 			}
 
 			// The positions that the RocksDB loop published earlier go first: the group may have wiped a shard, and a
 			// position from before the wipe must not arrive after it.
-			now, positions := host.Clock(), storedPositions(c.group)
-			unreported, _ := bus.Poll(storage.Written)
-			notifyReplicas(replicas, append(unreported, positions...))
+			now := host.Clock()
+			positions := storedPositions(c.group)
+			unreported, _ := bus.Poll(w.storage.Written)
+			notifyReplicas(w.replicas, append(unreported, positions...))
 
-			report := finishCommit(storage, w, positions, now)
-			w.flush = flushIfDue(storage, w.flush, c.note.Sequence, now)
-			storage.DiskHealth <- report
+			report := finishCommit(w, positions, now)
+			w.flush = flushIfDue(w.storage, w.flush, c.note.Sequence, now)
+			w.storage.DiskHealth <- report
 		}
 	}
 }
 
 // finishCommit tells the remaining loops that the oldest commit is stored, and counts it towards the next flush. It
 // returns the report for RunHealth.
-func finishCommit(storage *bus.Storage, w *walLoop, positions []bus.StoredPosition, now int64) bus.DiskReport {
+func finishCommit(w *walLoop, positions []bus.StoredPosition, now int64) bus.DiskReport {
 	c := w.commits[0]
 	w.commits = slices.Delete(w.commits, 0, 1)
 	w.synced = c.note
 	report := bus.DiskReport{Took: now - c.turn.Began, Bytes: c.bytes}
 
-	storage.IndexUpdates <- bus.IndexUpdate{Sequence: c.note.Sequence, Positions: positions}
+	w.storage.IndexUpdates <- bus.IndexUpdate{Sequence: c.note.Sequence, Positions: positions}
 	for i := range c.group {
 		report.Entries += c.group[i].Entries
 		if c.group[i].Entries > 0 || c.group[i].Suffix.End > 0 {
@@ -113,9 +142,9 @@ func finishCommit(storage *bus.Storage, w *walLoop, positions []bus.StoredPositi
 		bus.Offer(c.group[i].Done, struct{}{}) // Done is mostly nil: few parts have a waiter
 	}
 	if len(positions) > 0 {
-		bus.Offer(storage.Wrote, struct{}{})
+		bus.Offer(w.storage.Wrote, struct{}{})
 	}
-	bus.Replace(storage.Synced, w.synced)
+	bus.Replace(w.storage.Synced, w.synced)
 
 	if w.flush.bytes == 0 {
 		w.flush.firstWrite = now

@@ -1,12 +1,9 @@
 package disk
 
 import (
-	"cmp"
-
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
-	"tandem/wire/host"
 )
 
 // flushState tracks how far RocksDB's table files are behind the WAL.
@@ -29,9 +26,9 @@ func noteFlush(log store.Log, flush flushState) {
 	flush.noted <- store.NoteFlushed(log, flush.last.Sequence)
 }
 
-// advanceFlush handles the work that concerns flushes and seals. It reports whether the WAL loop must start a new
-// segment, and then call reportRotation.
-func advanceFlush(storage *bus.Storage, w *walLoop, work *walWork) (rotate bool) {
+// advanceFlush handles the work that concerns flushes and seals. It reports whether the WAL loop must end the current
+// segment before it is full, and then call reportEarlyEnd.
+func advanceFlush(w *walLoop, work *walWork) (endsEarly bool) {
 	switch {
 	case work.flushed:
 		w.log = store.SetFlushed(w.log, w.flush.last.Sequence)
@@ -45,15 +42,16 @@ func advanceFlush(storage *bus.Storage, w *walLoop, work *walWork) (rotate bool)
 		}
 
 	case work.flushWanted:
-		if free, _ := store.DiskSpace(storage.DB); !w.flush.freeing && flushFits(w.flush, free) {
-			w.flush.freeing, w.flush.due = true, true
-			w.flush = flushIfDue(storage, w.flush, w.synced.Sequence, work.began)
+		if free, _ := store.DiskSpace(w.storage.DB); !w.flush.freeing && flushFits(w.flush, free) {
+			w.flush.freeing = true
+			w.flush.due = true
+			w.flush = flushIfDue(w.storage, w.flush, w.synced.Sequence, work.began)
 		}
 
 	case work.tick:
-		w.flush = flushIfDue(storage, w.flush, w.synced.Sequence, work.began)
+		w.flush = flushIfDue(w.storage, w.flush, w.synced.Sequence, work.began)
 		current := store.StateOf(w.log)
-		oversized := shard.LogIsOversized(work.began-w.userWroteAt, current.Bytes+*storage.SurplusWAL.Load())
+		oversized := shard.LogIsOversized(work.began-w.userWroteAt, current.Bytes+*w.storage.SurplusWAL.Load())
 		return isSealed(w.sealing) || (oversized && shard.EndsSegmentEarly(work.began-w.rotatedAt, current.Outdated))
 	}
 
@@ -70,7 +68,8 @@ func flushIfDue(storage *bus.Storage, flush flushState, sequence uint64, now int
 	if due && !flush.inFlight {
 		flush.inFlight = true
 		flush.due = false
-		flush.bytes, flush.payload = 0, 0
+		flush.bytes = 0
+		flush.payload = 0
 		storage.RocksDB <- bus.RocksDBWork{Sequence: sequence, Flush: true}
 	}
 
@@ -89,26 +88,3 @@ type seal struct {
 
 // isSealed reports whether a purge waits only for the last step of its seal.
 func isSealed(s seal) bool { return s.reply != nil && s.flushed }
-
-// reportFullSegment tells RunPruning about a segment that had no room for the next batch.
-func reportFullSegment(storage *bus.Storage, w *walLoop, closed store.LogState, spare, began int64) {
-	storage.ClosedSegments <- bus.Segment{Number: closed.Segment, Last: closed.Sequence, Bytes: closed.Bytes,
-		ClosedAt: host.Clock(), Flushed: store.StateOf(w.log).Flushed, Spare: spare}
-	w.rotatedAt = began
-}
-
-// reportRotation tells RunPruning about the segment that advanceFlush wanted closed, which may begin or end a seal.
-func reportRotation(storage *bus.Storage, w *walLoop, work *walWork, closed store.LogState) {
-	storage.ClosedSegments <- bus.Segment{Number: closed.Segment, Last: closed.Sequence, Bytes: closed.Bytes,
-		ClosedAt: cmp.Or(w.flush.lastWrite, work.began), Flushed: store.StateOf(w.log).Flushed, Sealed: work.seal != nil}
-	w.rotatedAt = work.began
-
-	switch {
-	case work.seal != nil:
-		w.sealing = seal{reply: work.seal, segment: closed.Segment, sequence: closed.Sequence}
-		w.flush.due = true
-	case work.tick && isSealed(w.sealing):
-		w.sealing.reply <- w.sealing.segment
-		w.sealing = seal{}
-	}
-}

@@ -10,81 +10,95 @@ import (
 	"tandem/wire/host"
 )
 
+// monitor is the state of RunHealth.
+type monitor struct {
+	turns        [bus.NumDiskLoops]shard.DiskTurn // each loop's current turn; the zero value while it waits for work
+	full         string                           // why the disk rejects writes; "" if it accepts them
+	peerFasterAt int64                            // when a neighbour's disk was last faster, in ns on the node's clock
+	health       shard.DiskHealth
+	published    shard.DiskState // the state that the lease loop was last told
+	stats        bus.DiskStats
+
+	timer     *time.Timer
+	nextCheck <-chan time.Time // timer.C while the timer runs, or else nil: an idle, healthy disk needs no checks
+}
+
 // RunHealth measures how long requests wait for the WAL and RocksDB loops. It suspends the node while the disk is full,
 // or while the disk is slow and a neighbour's is faster. A suspended node neither requests nor grants leases, and stays
 // out of Raft, so that its neighbours take over. The node's pings report the disk's state (rules R12, R29).
 func RunHealth(node *bus.Node, storage *bus.Storage, peers *bus.Peers) {
-	var (
-		turns        [bus.NumDiskLoops]shard.DiskTurn
-		stats        bus.DiskStats
-		full         string // why the disk rejects writes; "" if it accepts them
-		peerFasterAt int64  // when a neighbour's disk was last found to be faster, in ns on the node's clock
-		timerSet     bool   // the timer is running; it stays off while the disk is idle and healthy
-	)
-	health := shard.DiskHealth{SlowAfter: int64(node.Config.SlowDisk), LookedAt: host.Clock()}
-	published := shard.DiskHealthy
-	timer := time.NewTimer(time.Hour)
+	m := &monitor{
+		health:    shard.DiskHealth{SlowAfter: int64(node.Config.SlowDisk), LookedAt: host.Clock()},
+		published: shard.DiskHealthy,
+		timer:     time.NewTimer(time.Hour), // scheduleCheck resets it
+	}
 
 	for {
 		select {
 		case reply := <-storage.DiskStats:
-			stats.State = reportedState(health, published)
-			stats.Full = full
-			stats.Blocked = time.Duration(health.Waited)
-			reply <- stats
-			continue
+			m.stats.State = reportedState(m.health, m.published)
+			m.stats.Full = m.full
+			m.stats.Blocked = time.Duration(m.health.Waited)
+			reply <- m.stats
 
 		case report := <-storage.DiskHealth:
-			recordWrite(&stats, report)
+			recordWrite(&m.stats, report)
 			if report.FullChanged {
-				full = report.Full
+				m.full = report.Full
 			} else {
-				turns[report.Loop] = report.Turn
+				m.turns[report.Loop] = report.Turn
 			}
+			scheduleCheck(m)
 
-			if !timerSet {
-				timerSet = true
-				timer.Reset(shard.DiskLookEvery)
-			}
-
-			// If the disk is slow or stalled, check it again now, because this report may mean that the slow write has
-			// finished.
-			if published != shard.DiskSlow && published != shard.DiskStalled {
-				continue
+			// The report may mean that the slow write has finished, so do not wait for the timer.
+			if m.published == shard.DiskSlow || m.published == shard.DiskStalled {
+				checkDisk(node, storage, peers, m)
 			}
 
 		case <-storage.PeerFaster:
-			peerFasterAt = host.Clock()
+			m.peerFasterAt = host.Clock()
+			checkDisk(node, storage, peers, m)
 
-		case <-timer.C:
-			timerSet = false
+		case <-m.nextCheck:
+			m.nextCheck = nil
+			checkDisk(node, storage, peers, m)
 		}
+	}
+}
 
-		now := host.Clock()
-		turns[bus.WALLoop] = shard.WatchTurn(turns[bus.WALLoop], len(storage.Disk) > 0, now)
-		turns[bus.RocksDBLoop] = shard.WatchTurn(turns[bus.RocksDBLoop], len(storage.Priority) > 0, now)
-		health = shard.JudgeWrites(health, shard.BlockingSince(turns[:]), peerFasterAt, now)
+// scheduleCheck starts the timer, unless it is running.
+func scheduleCheck(m *monitor) {
+	if m.nextCheck == nil {
+		m.timer.Reset(shard.DiskLookEvery)
+		m.nextCheck = m.timer.C
+	}
+}
 
-		idle := turns == [bus.NumDiskLoops]shard.DiskTurn{} && health.State == shard.DiskHealthy
-		if !timerSet && !idle {
-			timerSet = true
-			timer.Reset(shard.DiskLookEvery)
-		}
+// checkDisk judges the disk by the loops' current turns, and publishes its state if that has changed.
+func checkDisk(node *bus.Node, storage *bus.Storage, peers *bus.Peers, m *monitor) {
+	now := host.Clock()
+	m.turns[bus.WALLoop] = shard.WatchTurn(m.turns[bus.WALLoop], len(storage.Disk) > 0, now)
+	m.turns[bus.RocksDBLoop] = shard.WatchTurn(m.turns[bus.RocksDBLoop], len(storage.Priority) > 0, now)
+	m.health = shard.JudgeWrites(m.health, shard.BlockingSince(m.turns[:]), m.peerFasterAt, now)
 
-		state := health.State
-		reason := full
-		switch {
-		case full != "":
-			state = shard.DiskSlow
-		case state == shard.DiskSlow:
-			reason = fmt.Sprintf("a write takes more than %v, and a neighbour's disk is faster", node.Config.SlowDisk)
-		}
+	idle := m.turns == [bus.NumDiskLoops]shard.DiskTurn{}
+	if !idle || m.health.State != shard.DiskHealthy {
+		scheduleCheck(m)
+	}
 
-		if state != published {
-			logStateChange(node, published, state, reason)
-			publishState(peers, published, state, reason)
-			published = state
-		}
+	state := m.health.State
+	reason := m.full
+	switch {
+	case m.full != "":
+		state = shard.DiskSlow
+	case state == shard.DiskSlow:
+		reason = fmt.Sprintf("a write takes more than %v, and a neighbour's disk is faster", node.Config.SlowDisk)
+	}
+
+	if state != m.published {
+		logStateChange(node, m.published, state, reason)
+		publishState(peers, m.published, state, reason)
+		m.published = state
 	}
 }
 
@@ -101,7 +115,7 @@ const slowSync = 125 * time.Millisecond
 // recordWrite adds the completed write in a report, if there is one, to the statistics.
 func recordWrite(stats *bus.DiskStats, report bus.DiskReport) {
 	if report.Took > 0 {
-		bus.Observe(&stats.Seconds, float64(report.Took)/1e9)
+		bus.Observe(&stats.Seconds, float64(report.Took)/float64(time.Second))
 		bus.Observe(&stats.Entries, float64(report.Entries))
 		stats.Bytes += report.Bytes
 	}

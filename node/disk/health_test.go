@@ -55,8 +55,11 @@ func TestHungDiskSuspendsLeasesOnlyIfANeighbourIsFaster(t *testing.T) {
 			t.Fatal("the hang is not reported")
 		}
 	}
-	if state, shown := <-states, status.QueryDisk(&w.Storage).State; state != shard.DiskStalled || shown != "slow" {
-		t.Fatalf("without a faster neighbour: got disk state %d, shown as %s; want DiskStalled, shown as slow", state, shown)
+	if state := <-states; state != shard.DiskStalled {
+		t.Fatalf("without a faster neighbour: got disk state %d, want DiskStalled", state)
+	}
+	if shown := status.QueryDisk(&w.Storage).State; shown != "slow" {
+		t.Fatalf("without a faster neighbour: the status shows the disk as %s, want slow", shown)
 	}
 
 	for {

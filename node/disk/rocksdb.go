@@ -21,6 +21,22 @@ const (
 	turnInterval = 80 * time.Millisecond
 )
 
+// rocksDBLoop is the state of RunRocksDB.
+type rocksDBLoop struct {
+	storage  *bus.Storage
+	pending  backlog
+	draining bool // the shards in pending.due must be written before any new work is received
+
+	turn     int              // the group of shards that was last made due
+	nextTurn <-chan time.Time // nil while no turn is scheduled
+
+	flushing  uint64      // sequence number of the last batch in the current flush
+	flushPoll *time.Timer // fires when it is time to check whether that flush has ended
+
+	pause  *bus.RocksDBPause // a pause that begins once its shard is written, or nil
+	resume <-chan struct{}   // closed at the end of the current pause; nil if there is none
+}
+
 // RunRocksDB applies the writes that are in the WAL to RocksDB, with some delay. Meanwhile the replicas keep the
 // unwritten entries in memory (replica.Overlay). It writes one shard at a time, so that a scan, which needs its shard's
 // writes in RocksDB, seldom waits for other shards' writes. It reports its progress to the replicas through the WAL
@@ -29,86 +45,34 @@ const (
 // After an error, RunRocksDB writes nothing more. RunHealth times everything that this loop does, except waiting for
 // work.
 func RunRocksDB(storage *bus.Storage) {
-	var (
-		flushing uint64 // sequence number of the last batch in the current flush
-		turn     int
-		delay    <-chan time.Time // nil while no turn is scheduled
-		resume   <-chan struct{}  // closed at the end of the current pause; nil if there is no pause
-	)
-	db := storage.DB
-	pending := backlog{shards: map[int]shardBacklog{}}
-	flushPoll := time.NewTimer(time.Hour)
-
-	writer, err := store.StartWriter(db)
+	r := &rocksDBLoop{
+		storage:   storage,
+		pending:   backlog{shards: map[int]shardBacklog{}},
+		flushPoll: time.NewTimer(time.Hour), // each flush resets it
+	}
+	writer, err := store.StartWriter(storage.DB)
 	if err != nil {
 		storage.RocksDBFailed <- err
-		rejectAllWork(storage, err)
 	}
 
-	for {
-		var work bus.RocksDBWork
-		poll := false
-
-		if delay == nil && len(pending.shards) > 0 {
-			delay = time.After(turnInterval)
+	for err == nil {
+		work, pollDue := awaitRocksDBWork(r)
+		beginTurn(storage, bus.RocksDBLoop, len(r.pending.priority) > 0)
+		if pollDue {
+			pollFlush(r)
 		}
+		scheduleWrites(r, &work)
 
-		storage.DiskHealth <- bus.DiskReport{Loop: bus.RocksDBLoop}
-		select { // RunHealth does not time this select, so no case may touch RocksDB or a file
-		case work = <-storage.RocksDB:
-			pending = addParts(pending, work)
-		case s := <-storage.Priority:
-			pending.priority = append(pending.priority, s)
-		case <-delay:
-			turn = (turn + 1) % backlogTurns
-			pending.due = dueInTurn(pending, turn)
-			delay = nil
-		case <-flushPoll.C:
-			poll = true
-		case <-resume:
-			resume = nil
-		}
-		beginTurn(storage, bus.RocksDBLoop, len(pending.priority) > 0)
-
-		if poll && store.Flushed(db) {
-			storage.Flushed <- bus.Flush{Sequence: flushing, StoredBytes: store.StoredBytes(db)}
-		} else if poll {
-			flushPoll.Reset(flushPollInterval)
-		}
-
-		drain := work.Done != nil || pending.bytes >= maxBacklogBytes
-		if drain {
-			pending.due = allDue(pending)
-		}
-		if work.Flush {
-			pending.due = append(allDue(pending), flushMarker)
-			flushing = work.Sequence
-			bus.Offer(storage.Flushing, struct{}{})
-		}
-
-		if drain && resume != nil { // the backlog must be written now, so wait for the pause to end
-			<-resume
-			resume = nil
-		}
-
-		for err == nil && (work.Pause != nil || resume == nil && shouldWrite(storage, pending, drain)) {
+		for err == nil && shouldWrite(r) {
 			// Time each shard separately, so that a long backlog does not look like one slow write.
-			beginTurn(storage, bus.RocksDBLoop, len(pending.priority) > 0)
+			beginTurn(storage, bus.RocksDBLoop, len(r.pending.priority) > 0)
 
-			var s int
-			var next shardBacklog
-			if work.Pause != nil {
-				pending, next = takeShard(pending, work.Pause.Shard)
-			} else {
-				pending, s, next = takeNext(pending, len(storage.RocksDB) == 0)
-			}
-
-			switch {
+			switch s, next := takeWrites(r); {
 			case s == flushMarker:
-				flushPoll.Reset(flushPollInterval)
-				err = store.Flush(db, false)
+				r.flushPoll.Reset(flushPollInterval)
+				err = store.Flush(storage.DB, false)
 			case next.parts != nil:
-				applied := store.AppliedPart(db, next.parts, next.sequence)
+				applied := store.AppliedPart(storage.DB, next.parts, next.sequence)
 
 				var merged []byte
 				merged, err = store.MergeParts(append(next.parts, applied))
@@ -116,11 +80,8 @@ func RunRocksDB(storage *bus.Storage) {
 					err = writeShard(storage, writer, merged, lastOfLog(next.parts))
 				}
 			}
-
-			if work.Pause != nil {
-				work.Pause.Paused <- err
-				resume = work.Pause.Resume
-				work.Pause = nil
+			if r.pause != nil {
+				beginPause(r, err)
 			}
 		}
 		if err == nil && work.Batch != nil {
@@ -132,20 +93,102 @@ func RunRocksDB(storage *bus.Storage) {
 		} else if err != nil {
 			storage.RocksDBFailed <- err
 		}
-		if err != nil {
-			rejectAllWork(storage, err)
-		}
+	}
+
+	rejectAllWork(storage, err)
+}
+
+// awaitRocksDBWork waits for one event, and adds its writes to the backlog. pollDue means that flushPoll has fired.
+// RunHealth does not time this function, so it must not touch RocksDB or a file.
+func awaitRocksDBWork(r *rocksDBLoop) (work bus.RocksDBWork, pollDue bool) {
+	if r.nextTurn == nil && len(r.pending.shards) > 0 {
+		r.nextTurn = time.After(turnInterval)
+	}
+
+	r.storage.DiskHealth <- bus.DiskReport{Loop: bus.RocksDBLoop}
+	select {
+	case work = <-r.storage.RocksDB:
+		r.pending = addParts(r.pending, work)
+	case s := <-r.storage.Priority:
+		r.pending.priority = append(r.pending.priority, s)
+	case <-r.nextTurn:
+		r.turn = (r.turn + 1) % backlogTurns
+		r.pending.due = dueInTurn(r.pending, r.turn)
+		r.nextTurn = nil
+	case <-r.flushPoll.C:
+		pollDue = true
+	case <-r.resume:
+		r.resume = nil
+	}
+
+	return work, pollDue
+}
+
+// pollFlush tells the WAL loop if the current flush has ended, and otherwise schedules another check.
+func pollFlush(r *rocksDBLoop) {
+	if !store.Flushed(r.storage.DB) {
+		r.flushPoll.Reset(flushPollInterval)
+		return
+	}
+
+	r.storage.Flushed <- bus.Flush{Sequence: r.flushing, StoredBytes: store.StoredBytes(r.storage.DB)}
+}
+
+// scheduleWrites makes due the writes that work depends on. If they cannot be put off, it waits for a pause to end.
+func scheduleWrites(r *rocksDBLoop, work *bus.RocksDBWork) {
+	r.pause = work.Pause
+	r.draining = work.Done != nil || r.pending.bytes >= maxBacklogBytes
+	if r.draining {
+		r.pending.due = allDue(r.pending)
+	}
+
+	// The WAL is pruned up to a flush's batch, so the flush must follow every write in the backlog.
+	if work.Flush {
+		r.pending.due = append(allDue(r.pending), flushMarker)
+		r.flushing = work.Sequence
+		bus.Offer(r.storage.Flushing, struct{}{})
+	}
+
+	if r.draining && r.resume != nil {
+		<-r.resume
+		r.resume = nil
 	}
 }
 
-// shouldWrite reports whether to write another shard of the backlog now. Receiving new work normally comes first. If
-// drain is set, the shards in b.due are written even while new work is waiting.
-func shouldWrite(storage *bus.Storage, b backlog, drain bool) bool {
-	if drain && len(b.due) > 0 {
+// shouldWrite reports whether to write another shard of the backlog now. Receiving new work normally comes first.
+func shouldWrite(r *rocksDBLoop) bool {
+	switch {
+	case r.pause != nil:
+		return true
+	case r.resume != nil:
+		return false
+	case r.draining && len(r.pending.due) > 0:
 		return true
 	}
 
-	return len(storage.RocksDB)+len(storage.Priority) == 0 && len(b.due)+len(b.priority) > 0
+	workWaits := len(r.storage.RocksDB) > 0 || len(r.storage.Priority) > 0
+	shardWaits := len(r.pending.due) > 0 || len(r.pending.priority) > 0
+
+	return shardWaits && !workWaits
+}
+
+// takeWrites removes the shard to write next from the backlog. s may be flushMarker instead, and next may be empty.
+func takeWrites(r *rocksDBLoop) (s int, next shardBacklog) {
+	if r.pause != nil {
+		r.pending, next = takeShard(r.pending, r.pause.Shard)
+		return r.pause.Shard, next
+	}
+
+	r.pending, s, next = takeNext(r.pending, len(r.storage.RocksDB) == 0)
+
+	return s, next
+}
+
+// beginPause reports the result of writing the shard that r.pause names, and stops writing until the pause ends.
+func beginPause(r *rocksDBLoop, result error) {
+	r.pause.Paused <- result
+	r.resume = r.pause.Resume
+	r.pause = nil
 }
 
 // lastOfLog returns the last of a shard's parts, but skips a witness's writes, which have no position in its own log.

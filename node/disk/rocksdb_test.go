@@ -12,8 +12,13 @@ import (
 
 // queuedBatches returns a storage whose RocksDB queue has ten batches, each with a write to shards 0 and 2.
 func queuedBatches(t *testing.T) *bus.Storage {
-	s := &bus.Storage{RocksDB: make(chan bus.RocksDBWork, bus.RocksDBQueueSize), Priority: make(chan int, 1),
-		Written: make(chan []bus.StoredPosition, 1), Flushed: make(chan bus.Flush, 1), DiskHealth: nodetest.DiscardDiskReports()}
+	s := &bus.Storage{
+		RocksDB:    make(chan bus.RocksDBWork, bus.RocksDBQueueSize),
+		Priority:   make(chan int, 1),
+		Written:    make(chan []bus.StoredPosition, 1),
+		Flushed:    make(chan bus.Flush, 1),
+		DiskHealth: nodetest.DiscardDiskReports(),
+	}
 	var err error
 	if s.DB, err = store.AddFamilies(nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0).DB, []int{0, 2}); err != nil {
 		t.Fatal(err)
@@ -34,8 +39,13 @@ func TestPriorityCoversQueuedBatches(t *testing.T) {
 	s := queuedBatches(t)
 	bus.PrioritizeShard(s, 2)
 	go RunRocksDB(s)
-	if written := <-s.Written; written[0].Shard != 2 || written[0].LSN != 10 {
-		t.Errorf("first write: got %+v, want shard 2 up to LSN 10", written)
+
+	first := (<-s.Written)[0]
+	if first.Shard != 2 {
+		t.Errorf("first write: got shard %d, want 2", first.Shard)
+	}
+	if first.LSN != 10 {
+		t.Errorf("first write: got LSN %d, want 10", first.LSN)
 	}
 	if err := bus.AwaitRocksDB(s, bus.RocksDBWork{}); err != nil {
 		t.Error(err)
@@ -48,9 +58,17 @@ func TestFlushCoversTheWholeBacklog(t *testing.T) {
 	s := queuedBatches(t)
 	s.RocksDB <- bus.RocksDBWork{Sequence: 10, Flush: true}
 	go RunRocksDB(s)
-	flushed := <-s.Flushed
+
+	if flushed := <-s.Flushed; flushed.Sequence != 10 {
+		t.Errorf("got a flush up to batch %d, want 10", flushed.Sequence)
+	}
 	applied, err := store.Applied(s.DB)
-	if err != nil || flushed.Sequence != 10 || applied[store.FamilyID(s.DB, 0)] != 10 || applied[store.FamilyID(s.DB, 2)] != 10 {
-		t.Errorf("got flushed up to %d, applied %v, error %v; want 10 for both", flushed, applied, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, at := range []int{0, 2} {
+		if got := applied[store.FamilyID(s.DB, at)]; got != 10 {
+			t.Errorf("shard %d: got batch %d as the last applied, want 10", at, got)
+		}
 	}
 }

@@ -1,6 +1,8 @@
 package disk
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -22,9 +24,13 @@ func TestStoredPositions(t *testing.T) {
 	if err := sendToRocksDB(storage, group, nil, 0); err != nil {
 		t.Fatal(err)
 	}
-	positions := storedPositions(group)
-	if len(positions) != 2 || positions[0].LSN != 5 || !positions[0].InRocksDB || !positions[1].Wiped {
-		t.Errorf("got positions %+v, want shard 1 at LSN 5 in RocksDB, and shard 2 wiped", positions)
+
+	want := []bus.StoredPosition{
+		{Shard: 1, LSN: 5, InRocksDB: true},
+		{Shard: 2, Wiped: true, InRocksDB: true},
+	}
+	if got := storedPositions(group); !slices.Equal(got, want) {
+		t.Errorf("got positions %+v, want %+v", got, want)
 	}
 }
 
@@ -45,8 +51,11 @@ func TestFailedIdleRotationClosesNoSegment(t *testing.T) {
 	wiring.Config.Data = filepath.Join(dir, "missing")
 	wiring.ClosedSegments = make(chan bus.Segment, 1)
 	wiring.Flushed <- bus.Flush{Sequence: state.Sequence}
-	RunWAL(&wiring.Node, &wiring.Replicas, &wiring.Storage, log)
+	err = RunWAL(&wiring.Node, &wiring.Replicas, &wiring.Storage, log)
 
+	if !errors.Is(err, fs.ErrExist) {
+		t.Errorf("got the error %v, want that the next segment's name is taken", err)
+	}
 	if len(wiring.ClosedSegments) > 0 {
 		t.Errorf("reported as closed: %+v", <-wiring.ClosedSegments)
 	}

@@ -1,0 +1,56 @@
+package disk
+
+import (
+	"cmp"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/wire/host"
+)
+
+// headerOnly is the number of blocks that a new segment needs if no batch is waiting for it.
+const headerOnly = 1
+
+// nextSegmentBytes returns the size of the segment that follows a full one. It depends on how fast that was filled.
+func nextSegmentBytes(w *walLoop, filled, now int64) int64 {
+	byRate := shard.NextSegmentBytes(filled, filled, now-w.rotatedAt)
+
+	return max(byRate, shard.LeastSegmentBytes(now-w.userWroteAt))
+}
+
+// reportFullSegment tells RunPruning about a segment that had no room for the next batch, and which size of spare file
+// to prepare.
+func reportFullSegment(w *walLoop, closed store.LogState, spare, began int64) {
+	w.storage.ClosedSegments <- bus.Segment{
+		Number:   closed.Segment,
+		Last:     closed.Sequence,
+		Bytes:    closed.Bytes,
+		ClosedAt: host.Clock(),
+		Flushed:  store.StateOf(w.log).Flushed,
+		Spare:    spare,
+	}
+	w.rotatedAt = began
+}
+
+// reportEarlyEnd tells RunPruning about the segment that advanceFlush wanted closed, which may begin or end a seal.
+func reportEarlyEnd(w *walLoop, work *walWork, closed store.LogState) {
+	w.storage.ClosedSegments <- bus.Segment{
+		Number:   closed.Segment,
+		Last:     closed.Sequence,
+		Bytes:    closed.Bytes,
+		ClosedAt: cmp.Or(w.flush.lastWrite, work.began),
+		Flushed:  store.StateOf(w.log).Flushed,
+		Sealed:   work.seal != nil,
+	}
+	w.rotatedAt = work.began
+
+	switch {
+	case work.seal != nil:
+		w.sealing = seal{reply: work.seal, segment: closed.Segment, sequence: closed.Sequence}
+		w.flush.due = true
+	case work.tick && isSealed(w.sealing):
+		w.sealing.reply <- w.sealing.segment
+		w.sealing = seal{}
+	}
+}
