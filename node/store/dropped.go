@@ -103,7 +103,7 @@ func PruneAsideCopies(dir string, ages shard.Ages, keepFor, shortfall int64) (ke
 	for _, c := range describeCopies(dir, names) {
 		left := keepFor - shard.AgeOf(ages, filepath.Base(c.Path))
 		if !c.LostWrites {
-			c.SecondsLeft = left / 1e9
+			c.SecondsLeft = left / int64(time.Second)
 		}
 
 		stake := shard.Stake{Dropped: true, Proof: c.LostWrites, Expired: left <= 0, NoRoom: shortfall > 0}

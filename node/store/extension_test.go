@@ -69,7 +69,7 @@ func TestAttributesAndTimesSurviveEveryEncoding(t *testing.T) {
 	}
 }
 
-// The events without an extension have the bytes that release 9d73a358 reads. TestGoldenBytes and TestSuffixFormat have
+// The events without an extension have the bytes that release 9d73a358 reads. golden_test.go and TestSuffixFormat have
 // those of the other encodings.
 func TestGoldenExtensions(t *testing.T) {
 	c, entries := Copy{testLayout, 5, 9, &Buckets{}, &Encoder{}, nil}, extendedEntries()

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
@@ -10,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,8 +31,11 @@ func golden(t *testing.T, name string, got []byte) {
 		}
 	}
 	want, err := os.ReadFile(path)
-	if err != nil || hex.Dump(got) != string(want) {
-		t.Errorf("%s: got\n%swant\n%s(%v)", path, hex.Dump(got), want, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if hex.Dump(got) != string(want) {
+		t.Errorf("%s: got\n%swant\n%s", path, hex.Dump(got), want)
 	}
 }
 
@@ -43,7 +46,7 @@ func splitRecords(t *testing.T, b []byte) (keys, values [][]byte) {
 		tag := b[0]
 		b = b[1:]
 		if tag != tagLogData {
-			_, n := binary.Uvarint(b)
+			_, n := binary.Uvarint(b) // the column family
 			b = b[n:]
 		}
 		key, rest, err := cutBytes(b)
@@ -54,67 +57,173 @@ func splitRecords(t *testing.T, b []byte) (keys, values [][]byte) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		keys, values, b = append(keys, key), append(values, value), rest
+		keys = append(keys, key)
+		values = append(values, value)
+		b = rest
 	}
 	return keys, values
 }
 
-func TestGoldenBytes(t *testing.T) {
-	entries := someEntries()
-	counts := Buckets{}
-	part := EntriesPart(Copy{testLayout, 5, 9, &counts, nil, nil}, entries, true, 1234)
+// The values from which the golden bytes were made.
+const (
+	goldenShard       = 5
+	goldenFamily      = 9
+	goldenRaftFamily  = 7
+	goldenPartStamp   = 1234
+	goldenWindowStamp = 77
+)
+
+// goldenCopy returns an empty copy of goldenShard.
+func goldenCopy() Copy {
+	return Copy{Layout: testLayout, Shard: goldenShard, Family: goldenFamily, Counts: &Buckets{}}
+}
+
+// goldenPart writes someEntries to c, as the first of their epoch.
+func goldenPart(c Copy) Part {
+	const startsEpoch = true
+	return EntriesPart(c, someEntries(), startsEpoch, goldenPartStamp)
+}
+
+// keyAndValue returns a record as the golden files of metadata hold it.
+func keyAndValue(key, value []byte) []byte { return slices.Concat(key, []byte(" "), value) }
+
+func TestGoldenEntriesPart(t *testing.T) {
+	part := goldenPart(goldenCopy())
 	golden(t, "batch-part", part.Bytes)
-	if read, err := ReadBatch(JoinParts(nil, []Part{part}), nil); err != nil ||
-		!reflect.DeepEqual(read, []Logged{{Shard: 5, Stamp: 1234, Entries: entries}}) {
-		t.Errorf("reading the part: got %+v, error %v; want the entries that were written", read, err)
+
+	got, err := ReadBatch(JoinParts(nil, []Part{part}), nil)
+	if err != nil {
+		t.Fatal(err)
 	}
-	keys, values := splitRecords(t, part.Bytes)
+	want := []Logged{{Shard: goldenShard, Stamp: goldenPartStamp, Entries: someEntries()}}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("read back %+v, want %+v", got, want)
+	}
+}
+
+// A part of entries begins with its header.
+func TestGoldenPartHeader(t *testing.T) {
+	keys, _ := splitRecords(t, goldenPart(goldenCopy()).Bytes)
 	golden(t, "logdata-header", keys[0])
+}
+
+// The first entry's user follows the part's header.
+func TestGoldenUser(t *testing.T) {
+	keys, values := splitRecords(t, goldenPart(goldenCopy()).Bytes)
 	golden(t, "user-key", keys[1])
 	golden(t, "user-value", values[1])
-	ada := shard.Record{Name: "Ada", Email: "ada@example.org", Group: -5, Epoch: 3, LSN: 7}
-	if r, err := DecodeValue(values[1]); err != nil || r != ada {
-		t.Errorf("reading the value: got %+v, error %v; want the user that was written", r, err)
+
+	got, err := DecodeValue(values[1])
+	if err != nil {
+		t.Fatal(err)
 	}
-	last := len(keys) - 1
-	golden(t, "meta-bucket", append(append(bytes.Clone(keys[last-1]), ' '), values[last-1]...))
-	golden(t, "meta-epoch", append(append(bytes.Clone(keys[last]), ' '), values[last]...))
-	golden(t, "wipe-part", WipePart(5, 9).Bytes)
+	want := shard.Record{Name: "Ada", Email: "ada@example.org", Group: -5, Epoch: 3, LSN: 7}
+	if got != want {
+		t.Errorf("read back %+v, want %+v", got, want)
+	}
+}
+
+// A part that starts an epoch ends with the counts of its buckets, and then the epoch's first LSN.
+func TestGoldenMetadata(t *testing.T) {
+	keys, values := splitRecords(t, goldenPart(goldenCopy()).Bytes)
+	epoch := len(keys) - 1
+	bucket := epoch - 1
+	golden(t, "meta-bucket", keyAndValue(keys[bucket], values[bucket]))
+	golden(t, "meta-epoch", keyAndValue(keys[epoch], values[epoch]))
+}
+
+func TestGoldenWipePart(t *testing.T) {
+	golden(t, "wipe-part", WipePart(goldenShard, goldenFamily).Bytes)
+}
+
+func TestGoldenRecordsPart(t *testing.T) {
 	records := []shard.Record{{ID: "a", Name: "Ada", Email: "e", Group: 7, Epoch: 3, LSN: 7}}
-	golden(t, "records-part", RecordsPart(Copy{testLayout, 5, 9, &Buckets{}, nil, nil}, records).Bytes)
-	whole := SnapshotEndPart(5, 9, &replica.Effect{LSN: 10, History: []shard.Position{{Epoch: 3, LSN: 7}}, Entries: entries},
-		counts, EncodeWindow(entries, 77))
-	_, values = splitRecords(t, whole.Bytes)
+	golden(t, "records-part", RecordsPart(goldenCopy(), records).Bytes)
+}
+
+// The last record of a snapshot is the window of recent requests.
+func TestGoldenWindow(t *testing.T) {
+	c := goldenCopy()
+	goldenPart(c) // counts the users
+	entries := someEntries()
+	end := &replica.Effect{LSN: 10, History: []shard.Position{{Epoch: 3, LSN: 7}}, Entries: entries}
+	part := SnapshotEndPart(goldenShard, goldenFamily, end, *c.Counts, EncodeWindow(entries, goldenWindowStamp))
+
+	_, values := splitRecords(t, part.Bytes)
 	window := values[len(values)-1]
-	golden(t, "meta-window", append([]byte(MetaWindow+" "), window...))
-	if read, at, err := ReadWindow(window); err != nil || at != 77 || !reflect.DeepEqual(read, entries) {
-		t.Errorf("reading the window: got %+v with stamp %d, error %v; want the entries with stamp 77", read, at, err)
+	golden(t, "meta-window", keyAndValue([]byte(MetaWindow), window))
+
+	got, stamp, err := ReadWindow(window)
+	if err != nil {
+		t.Fatal(err)
 	}
-	golden(t, "raft-part", RaftPart(7, []views.SavedEntry{{Key: "e\x00\x01", Value: []byte("entry")},
-		{Key: "e\x00\x02", Delete: true}}, nil).Bytes)
+	if stamp != goldenWindowStamp {
+		t.Errorf("read back the stamp %d, want %d", stamp, goldenWindowStamp)
+	}
+	if !reflect.DeepEqual(got, entries) {
+		t.Errorf("read back %+v, want %+v", got, entries)
+	}
+}
+
+func TestGoldenRaftPart(t *testing.T) {
+	saved := []views.SavedEntry{
+		{Key: "e\x00\x01", Value: []byte("entry")},
+		{Key: "e\x00\x02", Delete: true},
+	}
+	golden(t, "raft-part", RaftPart(goldenRaftFamily, saved, nil).Bytes)
+}
+
+func TestGoldenLogNote(t *testing.T) {
 	golden(t, "log-note", encodeLogNote(wal.Note{LogID: 1 << 56, Flushed: 2, Void: 3, Begun: 4}))
-	identity := Identity{Format: Format, Cluster: "tandem", Node: "db-0", Ring: "db-0,db-1,db-2", Shards: 24,
-		Store: "2f0c5b5e-7a4c-4a52-9d0a-0123456789ab"}
-	text, err := json.Marshal(identity)
+}
+
+func TestGoldenIdentity(t *testing.T) {
+	want := Identity{
+		Format:  Format,
+		Cluster: "tandem",
+		Node:    "db-0",
+		Ring:    "db-0,db-1,db-2",
+		Shards:  24,
+		Store:   "2f0c5b5e-7a4c-4a52-9d0a-0123456789ab",
+	}
+	text, err := json.Marshal(want)
 	if err != nil {
 		t.Fatal(err)
 	}
 	golden(t, "identity", text)
-	read := Identity{}
-	if err = json.Unmarshal(text, &read); err != nil || read != identity {
-		t.Errorf("reading the identity: got %+v, error %v; want the one that was written", read, err)
+
+	var got Identity
+	if err = json.Unmarshal(text, &got); err != nil {
+		t.Fatal(err)
+	}
+	if got != want {
+		t.Errorf("read back %+v, want %+v", got, want)
 	}
 }
 
 // A header of another version is rejected with an error that says so, whatever follows it.
 func TestHeadersOfOtherVersionsAreRejected(t *testing.T) {
-	part := EntriesPart(Copy{testLayout, 5, 9, &Buckets{}, nil, nil}, someEntries(), false, 1234)
-	_, n := binary.Uvarint(part.Bytes[1:])
-	for _, version := range []byte{0, partHeaderVersion - 1, replacedHeaderVersion + 1, 255} {
-		part.Bytes[1+n] = version
-		if _, err := ReadBatch(JoinParts(nil, []Part{part}), nil); !errors.Is(err, ErrBatch) ||
-			!strings.Contains(err.Error(), "expected version 3") {
-			t.Errorf("version %d: got %v, want ErrBatch that names version 3", version, err)
-		}
+	const startsEpoch = false
+	part := EntriesPart(goldenCopy(), someEntries(), startsEpoch, goldenPartStamp)
+	const tagSize = 1
+	_, lengthSize := binary.Uvarint(part.Bytes[tagSize:])
+
+	versions := map[string]byte{
+		"zero":    0,
+		"older":   partHeaderVersion - 1,
+		"newer":   replacedHeaderVersion + 1,
+		"highest": 255,
+	}
+	for name, version := range versions {
+		t.Run(name, func(t *testing.T) {
+			part.Bytes[tagSize+lengthSize] = version
+			_, err := ReadBatch(JoinParts(nil, []Part{part}), nil)
+			if !errors.Is(err, ErrBatch) {
+				t.Fatalf("got %v, want ErrBatch", err)
+			}
+			if !strings.Contains(err.Error(), "expected version 3") {
+				t.Errorf("got %v, want an error that names version 3", err)
+			}
+		})
 	}
 }

@@ -12,13 +12,19 @@ import (
 	"tandem/shard"
 )
 
-// Log is the state of the WAL's single writer. Functions that write take a Log and return the updated one.
+// Log is the state of the WAL's single writer. Each batch passes through three steps, in this order: EncodeBatch,
+// NextSegment if NeedsSegment says so, and Append or Submit.
+//
+// A Log is a value, so that another goroutine can run NoteFlushed on a copy. Functions that change it return a new
+// one, and only that may be written. After an error none may, because any part of the failed write may be on disk.
 type Log struct {
-	db     DB
-	note   wal.Note // the database's record of this WAL, as last stored
-	wanted int64    // see Resize
+	db               DB
+	note             wal.Note // the database's record of this WAL, as last stored
+	nextSegmentBytes int64    // the size to give later segments; 0 for the smallest
+	sequence         uint64   // sequence number of the last batch that was encoded
+	buffer           []byte   // write buffer, aligned for direct I/O
 
-	// The fields below describe the current segment.
+	// The current segment. Its first block is the header, and one block after the batches stays free for the footer.
 	file          file
 	open          bool   // file is valid; otherwise the next batch needs a new segment
 	direct        bool   // file was opened with directFlags; otherwise each write must be followed by a sync
@@ -27,20 +33,17 @@ type Log struct {
 	next          int    // index of the block to write next
 	headerFlushed uint64 // the Flushed field of the segment's header
 
-	sequence uint64 // sequence number of the last batch
-	buffer   []byte // write buffer, aligned for direct I/O
-
-	// The fields below describe what this process has written. They go into the shard.BatchHead of each batch.
-	start   uint64   // the store's start number (see RecordStart)
+	// What this process has written. Each batch's head repeats these counts, so that recovery can tell which shards a
+	// missing batch belonged to.
+	start   uint64   // the store's start number, which identifies this run of the process
 	batches uint64   // number of batches written
 	held    []int    // the shards that the store had at start-up, and those written since
 	totals  []uint64 // number of parts written, indexed by shard; Raft's are at shard.RaftShard
 }
 
-// BeginLog prepares the WAL for writing. start is the store's start number (see RecordStart), and held lists the
-// store's shards. Replay must already have been called with r. BeginLog records in the database that all existing
-// segments are obsolete, so that later recoveries ignore whatever is torn or corrupt in them. The first batch goes into
-// a new segment.
+// BeginLog prepares the WAL for writing. start is the store's start number, and held lists the store's shards. Replay
+// must already have been called with r. BeginLog records in the database that all existing segments are obsolete, so
+// that later recoveries ignore whatever is torn or corrupt in them. The first batch goes into a new segment.
 func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 	lastSegment := max(r.Note.Begun, r.Note.Void)
 	if n := len(r.Segments); n > 0 {
@@ -50,7 +53,7 @@ func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 	note := wal.Note{LogID: r.Note.LogID, Flushed: r.Last, Void: lastSegment, Begun: lastSegment}
 	isNew := note.LogID == 0
 	if isNew {
-		note.LogID = rand.Uint64() | 1
+		note.LogID = rand.Uint64() | 1 // never 0, which means that there is no WAL
 	}
 
 	l := Log{
@@ -82,8 +85,7 @@ func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 	return l, PutLocal(db, logNoteKey, encodeLogNote(note))
 }
 
-// Commit durably appends parts to the WAL as one batch, then applies the batch to RocksDB. After an error the log must
-// not be written again.
+// Commit durably appends parts to the WAL as one batch, then applies the batch to RocksDB.
 //
 // Commit is for start-up code and tools. A serving node calls EncodeBatch and Append directly, and writes to RocksDB on
 // another goroutine.
@@ -97,7 +99,6 @@ func Commit(db DB, l Log, parts ...Part) (Log, error) {
 			return l, err
 		}
 	}
-
 	l, err = Append(l, batch)
 	if err != nil {
 		return l, err
@@ -112,24 +113,30 @@ func EncodeBatch(db DB, l Log, parts []Part, buffer []byte) (Log, []byte) {
 	l.sequence++
 	l.batches++
 
+	// Count each part towards its shard.
 	shards := make([]int, len(parts))
 	for i := range parts {
-		shards[i] = parts[i].Shard
 		if parts[i].Raft {
 			shards[i] = shard.RaftShard
-		} else if l.totals[shards[i]] == 0 && !slices.Contains(l.held, shards[i]) {
-			l.held = append(slices.Clip(l.held), shards[i])
+			continue
+		}
+
+		s := parts[i].Shard
+		shards[i] = s
+		if isFirstWrite := l.totals[s] == 0; isFirstWrite && !slices.Contains(l.held, s) {
+			l.held = append(slices.Clip(l.held), s) // a copy, because BeginLog's caller shares the array
 		}
 	}
 	head := shard.CountParts(l.start, l.batches, shards, l.held, l.totals)
 
+	// A batch is its head, the parts, and a record in each of their column families that it has this batch.
 	all := make([]Part, 0, len(parts)+2)
 	all = append(all, Part{Bytes: appendBatchHead(nil, head)})
 	all = append(all, parts...)
 	all = append(all, AppliedPart(db, parts, l.sequence))
 
 	batch := JoinParts(buffer, all)
-	binary.LittleEndian.PutUint64(batch, l.sequence)
+	binary.LittleEndian.PutUint64(batch, l.sequence) // RocksDB's format begins with a field for a sequence number
 
 	return l, batch
 }
@@ -138,22 +145,26 @@ func EncodeBatch(db DB, l Log, parts []Part, buffer []byte) (Log, []byte) {
 func NeedsSegment(l Log, batch []byte) (blocks int, needed bool) {
 	const header, footer = 1, 1
 	n := wal.BlocksOf(len(batch))
+	fits := l.open && l.next+n+footer <= l.blocks
 
-	return header + n + footer, !l.open || l.next+n+footer > l.blocks
+	return header + n + footer, !fits
 }
 
-// Append durably writes a batch from EncodeBatch to the current segment, which must have room for it (see
-// NeedsSegment). After an error the log must not be written again, because any part of the batch may be on disk.
+// Append durably writes a batch from EncodeBatch to the current segment, which must have room for it.
 func Append(l Log, batch []byte) (Log, error) {
-	l.buffer = wal.AppendBatch(roomFor(l.buffer, LogBytes(batch)), l.note.LogID, l.segment, l.sequence, 0, batch)
-
-	err := writeAt(l.file, l.buffer, int64(l.next)*wal.BlockSize)
-	if err == nil && !l.direct {
-		err = syncFile(l.file)
-	}
+	const ahead = 0 // no earlier batch is still in flight
+	l.buffer = wal.AppendBatch(roomFor(l.buffer, LogBytes(batch)), l.note.LogID, l.segment, l.sequence, ahead, batch)
+	offset := int64(l.next) * wal.BlockSize
 	l.next += len(l.buffer) / wal.BlockSize
 
-	return l, err
+	if err := writeAt(l.file, l.buffer, offset); err != nil {
+		return l, err
+	}
+	if l.direct { // the write was durable when it returned
+		return l, nil
+	}
+
+	return l, syncFile(l.file)
 }
 
 // roomFor returns an empty, aligned buffer for size bytes. It reuses buffer if that is large enough.
@@ -165,9 +176,9 @@ func roomFor(buffer []byte, size int64) []byte {
 	return buffer[:0]
 }
 
-// Resize sets the size of later segments, in bytes. A spare of up to twice that size is used as it is.
+// Resize sets the size of later segments, in bytes. A spare file of up to twice that size is used as it is.
 func Resize(l Log, bytes int64) Log {
-	l.wanted = bytes
+	l.nextSegmentBytes = bytes
 	return l
 }
 

@@ -69,7 +69,7 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 		return fail(err)
 	}
 	least := max(int64(blocks)*wal.BlockSize, shard.MinSegmentBytes)
-	wanted := max(least, l.wanted)
+	wanted := max(least, l.nextSegmentBytes)
 	size := takeSpare(logDir, temp)
 	if size < least || size > 2*wanted {
 		size = wanted

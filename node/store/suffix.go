@@ -37,16 +37,15 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 	after := fx.Suffix
 	p := Part{Shard: s, Suffix: SuffixWrite{Number: fx.Serial, End: after.End, Marker: after.Marker}}
 
-	// after.Named is 0 if the suffix is to be cleared. Delete a short suffix key by key, because a part with a range
-	// deletion needs AtOnce, which makes the loop that writes the WAL wait for RocksDB.
-	if after.Named == 0 && before.End-before.Base <= maxKeyDeletes {
+	// Clear a short suffix key by key, because a part with a range deletion needs AtOnce, which makes the loop that
+	// writes the WAL wait for RocksDB.
+	cleared := after.Named == 0
+	if cleared && before.End-before.Base <= maxKeyDeletes {
 		addRecord(&p, tagFamilyDelete, family, []byte(SuffixKey), nil)
-		for lsn := before.Base + 1; lsn <= before.End; lsn++ {
-			addRecord(&p, tagFamilyDelete, family, lsnKey(SuffixKey[0], lsn), nil)
-		}
+		deleteSuffixEntries(&p, family, before.Base, before.End)
 		return p
 	}
-	if after.Named == 0 { // the range starts below SuffixKey to avoid a RocksDB bug (see WipePart)
+	if cleared { // the range starts below SuffixKey to avoid a RocksDB bug (see WipePart)
 		addRecord(&p, tagFamilyRange, family, []byte{SuffixKey[0] - 1}, []byte{SuffixKey[0] + 1})
 		p.AtOnce = true
 		return p
@@ -63,30 +62,34 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 	addRecord(&p, tagFamilyPut, family, []byte(SuffixKey), value.Bytes())
 
 	for i := range fx.Entries {
-		if fx.Entries[i].LSN <= after.Base { // both replicas already have this entry, so it is not stored
+		e := &fx.Entries[i]
+		if e.LSN <= after.Base { // both replicas already have this entry, so it is not stored
 			continue
 		}
 
 		value.Reset()
-		err = errors.Join(err, encodeEntry(enc, &fx.Entries[i]))
+		err = errors.Join(err, encodeEntry(enc, e))
 		stored := value.Bytes()
-		if e := &fx.Entries[i]; e.Before.Known || e.Replaced != "" {
+		if e.Before.Known || e.Replaced != "" {
 			stored = append(appendBefore(stored, &e.Before), e.Replaced...)
 		}
-		addRecord(&p, tagFamilyPut, family, lsnKey(SuffixKey[0], fx.Entries[i].LSN), stored)
+		addRecord(&p, tagFamilyPut, family, lsnKey(SuffixKey[0], e.LSN), stored)
 	}
 	if err != nil {
 		panic("store: encoding a suffix: " + err.Error())
 	}
 
-	// Delete the entries that were trimmed from the start, and those that were cut off the end.
-	for _, gone := range [2][2]uint64{{before.Base, min(after.Base, before.End)}, {after.End, before.End}} {
-		for lsn := gone[0] + 1; lsn <= gone[1]; lsn++ {
-			addRecord(&p, tagFamilyDelete, family, lsnKey(SuffixKey[0], lsn), nil)
-		}
-	}
+	deleteSuffixEntries(&p, family, before.Base, min(after.Base, before.End)) // trimmed from the start
+	deleteSuffixEntries(&p, family, after.End, before.End)                    // cut off the end
 
 	return p
+}
+
+// deleteSuffixEntries adds to p a deletion of each entry with an LSN above after, up to and including last.
+func deleteSuffixEntries(p *Part, family uint32, after, last uint64) {
+	for lsn := after + 1; lsn <= last; lsn++ {
+		addRecord(p, tagFamilyDelete, family, lsnKey(SuffixKey[0], lsn), nil)
+	}
 }
 
 // ReadSuffix returns the description of the witness's log suffix in a scan, or the zero value if there is none. It
@@ -146,7 +149,8 @@ func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries
 			return nil, fmt.Errorf("%w: the entry at LSN %d is missing or malformed", ErrSuffix, lsn)
 		}
 		if rest := w.Value[len(w.Value)-value.Len():]; len(rest) >= beforeSize {
-			entry.Before, entry.Replaced = readBefore(rest), string(rest[beforeSize:])
+			entry.Before = readBefore(rest)
+			entry.Replaced = string(rest[beforeSize:])
 		}
 
 		entries = append(entries, entry)

@@ -107,9 +107,17 @@ func TestSuffixAgreesWithModel(t *testing.T) {
 		must(err)
 		CloseScan(scan)
 
-		if stored.Named != suffix.Named || !slices.Equal(entries, model) || keys != len(model) || len(users) != 1 {
-			t.Fatalf("step %d: got %+v with %d entries under %d keys, and %d users; want %+v, %d entries and 1 user", epoch,
-				stored, len(entries), keys, len(users), suffix, len(model))
+		if stored.Named != suffix.Named {
+			t.Fatalf("step %d: got a suffix named in epoch %d, want %d", epoch, stored.Named, suffix.Named)
+		}
+		if !slices.Equal(entries, model) {
+			t.Fatalf("step %d: got the %d entries of %+v, want the %d of %+v", epoch, len(entries), stored, len(model), suffix)
+		}
+		if keys != len(model) {
+			t.Fatalf("step %d: got %d keys of entries, want %d", epoch, keys, len(model))
+		}
+		if len(users) != 1 {
+			t.Fatalf("step %d: got %d users, want the former replica's 1", epoch, len(users))
 		}
 	}
 }
@@ -132,7 +140,11 @@ func TestLoadSuffixChecksAShortSuffixWhole(t *testing.T) {
 
 	scan := OpenScan(db, 0)
 	defer CloseScan(scan)
-	if _, err = LoadSuffix(scan); !IsCorruption(err) || !strings.Contains(err.Error(), "LSN 2") {
-		t.Errorf("got %v, want corruption at LSN 2", err)
+	_, err = LoadSuffix(scan)
+	if !IsCorruption(err) {
+		t.Fatalf("got %v, want corruption", err)
+	}
+	if !strings.Contains(err.Error(), "LSN 2") {
+		t.Errorf("got %v, want an error that names LSN 2", err)
 	}
 }
