@@ -34,6 +34,6 @@ func SaveOwnSince(wiring *bus.Wiring) error {
 		return nil
 	}
 
-	value, _ := json.Marshal(ownAddresses{wiring.Configured, since}) // cannot fail
+	value, _ := json.Marshal(ownAddresses{Settings: wiring.Configured, Since: since}) // cannot fail
 	return store.PutLocal(wiring.DB, store.AddressesKey, value)
 }

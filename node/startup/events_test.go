@@ -2,6 +2,7 @@ package startup
 
 import (
 	"testing"
+	"time"
 
 	"tandem/node/config"
 	"tandem/node/nodetest"
@@ -56,9 +57,9 @@ func TestOmittedRetentionFlagsKeepTheirLastValues(t *testing.T) {
 	}{
 		{},
 		{limitMB: new(uint64(1)), refused: true},
-		{time: "1m", want: shard.Retention{For: 60e9}},
-		{want: shard.Retention{For: 60e9}},
-		{limitMB: new(uint64(2)), want: shard.Retention{For: 60e9, MaxBytes: 2 << 20}},
+		{time: "1m", want: shard.Retention{For: int64(time.Minute)}},
+		{want: shard.Retention{For: int64(time.Minute)}},
+		{limitMB: new(uint64(2)), want: shard.Retention{For: int64(time.Minute), MaxBytes: 2 << 20}},
 		{time: "forever", want: shard.Retention{For: shard.Forever, MaxBytes: 2 << 20}},
 		{limitMB: new(uint64(0)), want: shard.Retention{For: shard.Forever}},
 		{time: "0"},

@@ -5,14 +5,11 @@ import (
 	"os"
 
 	"tandem/node/bus"
-	"tandem/node/config"
 	"tandem/node/disk"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
-	"tandem/wire/certs"
 	"tandem/wire/host"
-	"tandem/wire/proc"
 )
 
 // ErrStopped means that a signal interrupted start-up. The node has granted no lease yet, so it can simply exit.
@@ -23,133 +20,194 @@ type Recovered struct {
 	Segments []bus.Segment // WAL segments written before this start
 
 	log      store.Log
-	doubtful []int
+	doubtful []int // the shards whose logs may have lost their last writes (rule R102)
 	summary  walSummary
 	raft     []views.SavedEntry // Raft's saved state; empty if the store has yet to join the cluster
 }
 
-// Open opens and recovers the data directory, and records the store and its identity in wiring. If a signal is waiting
-// on stop, it returns ErrStopped after the current step.
+// opening is what the phases of Open pass on to the later ones.
+type opening struct {
+	wiring *bus.Wiring
+	stop   <-chan os.Signal
+
+	revival store.Revival      // set if an operator has chosen this store with the command REVIVE
+	names   []string           // the files in the data directory, before RocksDB was opened
+	marks   map[int]shard.Mark // the shards that are known to be corrupt
+	staged  bool               // an interrupted snapshot has left a staged copy
+	mode    openMode
+	shards  []int // those that have a column family
+}
+
+// Open opens and recovers the data directory, and records the store and its identity in wiring.
+//
+// Once a signal is waiting on stop, Open begins no further step that can take long, and returns ErrStopped. It may end
+// between any two steps, as it may in a crash: the next start repeats them.
 func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
-	dir := wiring.Config.Data
+	o := &opening{wiring: wiring, stop: stop}
 
-	if len(stop) > 0 {
-		return Recovered{}, ErrStopped
+	if err := checkDataDir(o); err != nil {
+		return Recovered{}, err
+	}
+	if err := openOwnStore(o); err != nil {
+		return Recovered{}, err
+	}
+	recovered, err := recoverWAL(o)
+	if err != nil {
+		return Recovered{}, err
+	}
+	if err = settleCopies(o); err != nil {
+		return Recovered{}, err
+	}
+	recovered.raft, err = recoverRaft(o)
+	if err != nil {
+		return Recovered{}, err
 	}
 
-	// Check the data directory before opening RocksDB, which would write to it.
-	if err := checkAccess(dir); err != nil {
-		return Recovered{}, err
+	return recovered, nil
+}
+
+// signalled reports whether a signal is waiting. It leaves the signal in the channel, for the handlers of ErrStopped.
+func signalled(o *opening) bool { return len(o.stop) > 0 }
+
+// checkDataDir finds out what the data directory holds, and whether it may be used. That must be known before RocksDB
+// is opened, which writes to the directory.
+func checkDataDir(o *opening) (err error) {
+	if signalled(o) {
+		return ErrStopped
 	}
-	revival, err := beginRevival(dir)
-	if err = orStopped(err, stop); err != nil {
-		return Recovered{}, err
+
+	dir := o.wiring.Config.Data
+	if err = checkAccess(dir); err != nil {
+		return err
 	}
-	names, marks, err := readDataDir(dir, wiring.Log)
-	if err = orStopped(err, stop); err != nil {
-		return Recovered{}, err
+	o.revival, err = beginRevival(dir)
+	if err != nil {
+		return err
 	}
-	if err = orStopped(checkUsable(dir, names), stop); err != nil {
-		return Recovered{}, err
+	o.names, o.marks, err = readDataDir(dir, o.wiring.Log)
+	if err != nil {
+		return err
+	}
+	if err = checkUsable(dir, o.names); err != nil {
+		return err
 	}
 
 	leftOutIn, err := store.LeftOutIn(dir)
 	if err != nil {
-		return Recovered{}, err
+		return err
 	}
-	wiring.Handshake.LeftOut = leftOutIn > 0
-	wiring.Forked = leftOutIn == store.Forked
+	o.wiring.Handshake.LeftOut = leftOutIn > 0
+	o.wiring.Forked = leftOutIn == store.Forked
+	o.staged = store.HasStaged(dir)
 
-	// A staged copy is not verified, and a compaction that found it damaged would keep it from being dropped.
-	staged := store.HasStaged(dir)
-	mode, err := openStore(wiring, !store.ContainsStore(names), len(marks) > 0 || staged)
-	if err = orStopped(err, stop); err != nil {
-		return Recovered{}, err
-	}
-	if err = numberRevived(wiring.DB, revival); err != nil {
-		return Recovered{}, err
-	}
-	if err = orStopped(asUnusable(wiring, claimStore(wiring)), stop); err != nil {
-		return Recovered{}, err
-	}
-	if err = checkSizeLimit(wiring); err != nil {
-		return Recovered{}, err
-	}
-	shards := store.Shards(wiring.DB)
-
-	// Find the shards whose writes the WAL has lost, and mark them as corrupt on disk. This must happen before the WAL
-	// is replayed and becomes obsolete, because it is the only evidence of the loss.
-	found, err := readWAL(wiring, shards)
-	if err = orStopped(err, stop); err != nil {
-		return Recovered{}, err
-	}
-	marks, err = markLostWrites(&wiring.Node, found, marks)
-	if err = orStopped(err, stop); err != nil {
-		return Recovered{}, err
-	}
-	if err = orStopped(asUnusable(wiring, recordStart(wiring)), stop); err != nil {
-		return Recovered{}, err
-	}
-
-	doubtful, err := store.RecordDoubts(wiring.DB, found.verdict)
-	if err = orStopped(err, stop); err != nil {
-		return Recovered{}, err
-	}
-	if err = orStopped(replayWAL(wiring, found.recovery), stop); err != nil {
-		return Recovered{}, err
-	}
-	found.recovery.Pieces = nil // the batches are replayed, so release their memory
-	log, segments, err := beginWAL(wiring, found, shards)
-	if err = orStopped(err, stop); err != nil {
-		return Recovered{}, err
-	}
-
-	for _, s := range shards { // an interrupted snapshot starts over
-		_, err = store.ChangeFamily(wiring.DB, s, store.UnstageCopy)
-		if err = orStopped(err, stop); err != nil {
-			return Recovered{}, err
-		}
-	}
-
-	if err = orStopped(reconcileMarks(wiring, names, marks, mode), stop); err != nil {
-		return Recovered{}, err
-	}
-	if staged && mode.lenient && len(wiring.Marks) == 0 {
-		bus.Offer(wiring.Restart, "a damaged snapshot is gone; reopening the store with RocksDB's integrity checks")
-	}
-	if err = finishRevival(wiring, revival); err != nil {
-		return Recovered{}, err
-	}
-	raft, err := loadRaft(wiring)
-	if err != nil {
-		return Recovered{}, err
-	}
-
-	return Recovered{Segments: segments, log: log, doubtful: doubtful, summary: found.summary, raft: raft}, nil
+	return nil
 }
 
-// orStopped returns the error of a step, or ErrStopped if the step succeeded and a signal is waiting.
-func orStopped(err error, stop <-chan os.Signal) error {
-	if err == nil && len(stop) > 0 {
+// openOwnStore opens or creates RocksDB, and checks that the store belongs to this node and suits its settings.
+func openOwnStore(o *opening) (err error) {
+	if signalled(o) {
 		return ErrStopped
 	}
-	return err
-}
-
-// LoadCerts loads the node's certificates, if any are configured. It warns if the node is reachable without TLS.
-func LoadCerts(node *bus.Node) (err error) {
-	c := &node.Config
-	node.Certs, err = certs.Start(c.Settings, config.Identity(*c), node.Log)
+	// A staged copy is not verified, and a compaction that found it damaged would keep it from being dropped.
+	suspect := len(o.marks) > 0 || o.staged
+	create := !store.ContainsStore(o.names)
+	o.mode, err = openStore(o.wiring, create, suspect)
 	if err != nil {
 		return err
 	}
 
-	if !node.Certs.On() && !c.Insecure && !proc.OnLoopback(c.Listen) {
-		node.InsecureReason = "the node listens at " + c.Listen + " without TLS: anyone who can connect can read " +
-			"and write all users. Set --certs, or --insecure if the network is trusted"
-		node.Log.Warn("this node accepts unauthenticated clients", "reason", node.InsecureReason)
+	if signalled(o) {
+		return ErrStopped
 	}
+	if err = numberRevived(o.wiring.DB, o.revival); err != nil {
+		return err
+	}
+	if err = claimStore(o.wiring); err != nil {
+		return asUnusable(o.wiring, err)
+	}
+	o.shards = store.Shards(o.wiring.DB)
+
+	return checkSizeLimit(o.wiring)
+}
+
+// recoverWAL replays the WAL into RocksDB, and opens it for this process's writes. The old segments then become
+// obsolete. They are the only evidence of lost writes, so whatever they show is saved first.
+func recoverWAL(o *opening) (Recovered, error) {
+	if signalled(o) {
+		return Recovered{}, ErrStopped
+	}
+	found, err := readWAL(o.wiring, o.shards)
+	if err != nil {
+		return Recovered{}, err
+	}
+	o.marks, err = markLostWrites(&o.wiring.Node, found, o.marks)
+	if err != nil {
+		return Recovered{}, err
+	}
+
+	if signalled(o) {
+		return Recovered{}, ErrStopped
+	}
+	if err = recordStart(o.wiring); err != nil {
+		return Recovered{}, asUnusable(o.wiring, err)
+	}
+	doubtful, err := store.RecordDoubts(o.wiring.DB, found.verdict)
+	if err != nil {
+		return Recovered{}, err
+	}
+
+	if signalled(o) {
+		return Recovered{}, ErrStopped
+	}
+	if err = replayWAL(o.wiring, found.recovery); err != nil {
+		return Recovered{}, err
+	}
+	found.recovery.Pieces = nil // the batches are replayed, so release their memory
+	log, segments, err := beginWAL(o.wiring, found, o.shards)
+	if err != nil {
+		return Recovered{}, err
+	}
+
+	return Recovered{Segments: segments, log: log, doubtful: doubtful, summary: found.summary}, nil
+}
+
+// settleCopies drops the staged copies, so that interrupted snapshots start over. It then records which of the other
+// copies are corrupt.
+func settleCopies(o *opening) error {
+	for _, s := range o.shards {
+		if signalled(o) {
+			return ErrStopped
+		}
+		if _, err := store.ChangeFamily(o.wiring.DB, s, store.UnstageCopy); err != nil {
+			return err
+		}
+	}
+
+	if signalled(o) {
+		return ErrStopped
+	}
+	if err := reconcileMarks(o.wiring, o.names, o.marks, o.mode); err != nil {
+		return err
+	}
+
+	onlyStagedWasDamaged := o.staged && o.mode.lenient && len(o.wiring.Marks) == 0
+	if onlyStagedWasDamaged {
+		bus.Offer(o.wiring.Restart, "a damaged snapshot is gone; reopening the store with RocksDB's integrity checks")
+	}
+
 	return nil
+}
+
+// recoverRaft returns Raft's saved state. A revived store has none, because it must join the cluster again.
+func recoverRaft(o *opening) ([]views.SavedEntry, error) {
+	if signalled(o) {
+		return nil, ErrStopped
+	}
+	if err := finishRevival(o.wiring, o.revival); err != nil {
+		return nil, err
+	}
+
+	return loadRaft(o.wiring)
 }
 
 // Loaded is the state that the loops start from.
@@ -177,10 +235,12 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	}
 
 	wiring := *early
-	if err := resolveRetention(&wiring, len(raft) == 0); err != nil {
+	joins := len(raft) == 0 // the cluster was founded without this store
+	if err := resolveRetention(&wiring, joins); err != nil {
 		return Loaded{}, err
 	}
 
+	// Load the views, and publish the cluster state that they hold.
 	timing := views.DefaultTiming
 	timing.RaiseNew = true
 	if wiring.Config.ActivateNow {
@@ -204,6 +264,7 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 	wiring.State.Store(&service.State)
 	wiring.Views = bus.NewViewService(service)
 
+	// Load the replicas. That may write to the WAL.
 	replicas, log, err := LoadReplicas(&wiring, store.Shards(wiring.DB), log)
 	if err != nil {
 		return Loaded{}, err
@@ -216,11 +277,17 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 
 	summary := recovered.summary
 	if len(summary.unreadable) > 0 {
-		wiring.Log.Warn("cannot decode some WAL batches", "batches", len(summary.unreadable), "first", summary.unreadable[0])
+		wiring.Log.Warn("cannot decode some WAL batches", "batches", len(summary.unreadable),
+			"first", summary.unreadable[0])
 	}
 	restoreWindows(replicas, summary.recent)
 
-	segments := withFilled(recovered.Segments, store.StateOf(recovered.log), store.StateOf(log))
-
-	return Loaded{&wiring, replicas, log, segments, summary.points, recovered.doubtful}, nil
+	return Loaded{
+		Wiring:      &wiring,
+		Replicas:    replicas,
+		Log:         log,
+		Segments:    withFilled(recovered.Segments, store.StateOf(recovered.log), store.StateOf(log)),
+		IndexPoints: summary.points,
+		Doubtful:    recovered.doubtful,
+	}, nil
 }

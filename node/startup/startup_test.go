@@ -34,30 +34,40 @@ func TestAStartFinishesSettingAStoreAside(t *testing.T) {
 	stop := make(chan os.Signal, 1)
 	stop <- os.Interrupt // prevents the restart
 	err = ReplaceUnusableStore(&w.Node, checkUsable(dir, names), stop)
+	if !errors.Is(err, ErrStopped) {
+		t.Errorf("got the error %v, want ErrStopped", err)
+	}
 
 	moved, _ := filepath.Glob(filepath.Join(dir, "*", "000004.sst"))
-	if !errors.Is(err, ErrStopped) || len(moved) != 1 || filepath.Base(filepath.Dir(moved[0])) == store.UnfinishedAside {
-		t.Errorf("the rest of the store was not set aside: %v, %v", moved, err)
+	if len(moved) != 1 {
+		t.Fatalf("got the table file at %v, want it in one subdirectory", moved)
+	}
+	if aside := filepath.Base(filepath.Dir(moved[0])); aside == store.UnfinishedAside {
+		t.Errorf("got the table file in %s, want the directory to have its final name", aside)
 	}
 }
 
 // A failure that is not a disk error, such as a wrong setting, ends start-up immediately with its cause. Only a disk
 // error makes the node wait and retry, and it can be stopped while it waits.
 func TestStartupRetriesOnlyDiskErrors(t *testing.T) {
-	waited, stop := make(chan error, 1), make(chan os.Signal)
-	for _, cause := range []error{nil, store.ErrDataDir, fmt.Errorf("%w: opening: Corruption: no CURRENT",
-		store.ErrUnreadable)} {
+	causes := map[string]error{
+		"no error":       nil,
+		"wrong setting":  store.ErrDataDir,
+		"unusable store": fmt.Errorf("%w: opening: Corruption: no CURRENT", store.ErrUnreadable),
+	}
+	for name, cause := range causes {
+		waited := make(chan error, 1)
 		wiring := &bus.Wiring{Node: bus.Node{Config: config.Config{Data: t.TempDir()}}}
 		go func() {
-			waited <- RetryAfterFailure(wiring, cause, stop)
+			waited <- RetryAfterFailure(wiring, cause, make(chan os.Signal))
 		}()
 		select {
 		case err := <-waited:
 			if !errors.Is(err, cause) {
-				t.Errorf("got %v, want %v", err, cause)
+				t.Errorf("%s: got %v, want %v", name, err, cause)
 			}
 		case <-time.After(time.Minute):
-			t.Fatalf("%v: RetryAfterFailure blocks, want it to return immediately", cause)
+			t.Fatalf("%s: RetryAfterFailure blocks, want it to return immediately", name)
 		}
 	}
 }
@@ -81,15 +91,46 @@ func TestSignalInterruptsOpen(t *testing.T) {
 	if err := LoadCerts(&wiring.Node); err != nil {
 		t.Fatal(err)
 	}
+	if wiring.InsecureReason == "" {
+		t.Error("LoadCerts: got no reason why the node is insecure, want one")
+	}
+
 	_, err := Open(wiring, stop)
-	_, statErr := os.Stat(c.Data)
-	if wiring.InsecureReason == "" || statErr == nil || !errors.Is(err, ErrStopped) || ExitCode(err) != 0 {
-		t.Errorf("Open: got %v, exit code %d, data directory %v; want ErrStopped, 0 and no directory", err, ExitCode(err), statErr)
+	if !errors.Is(err, ErrStopped) {
+		t.Errorf("Open: got %v, want ErrStopped", err)
+	}
+	if code := ExitCode(err); code != 0 {
+		t.Errorf("got the exit code %d, want 0", code)
+	}
+	if _, statErr := os.Stat(c.Data); statErr == nil {
+		t.Error("Open has created the data directory, want no step after the signal")
 	}
 
 	err = ReplaceUnusableStore(&wiring.Node, err, stop)
 	if err = RetryAfterFailure(wiring, err, stop); !errors.Is(err, ErrStopped) {
 		t.Errorf("after the failure handlers: got %v, want ErrStopped", err)
+	}
+}
+
+// A signal that arrives while the WAL is read ends start-up before the start is recorded, which may wait for leases.
+func TestSignalEndsOpenAfterTheCurrentStep(t *testing.T) {
+	stop := make(chan os.Signal, 8)
+	wiring := bus.NewWiring(bus.Node{
+		Config: config.Config{Data: filepath.Join(t.TempDir(), "data"), Shards: nodetest.Layout.Shards, CacheMB: 1},
+		Layout: nodetest.Layout,
+		Log:    slog.New(slog.NewTextHandler(signalOnWrite(stop), nil)), // the first line is "read the WAL"
+	})
+
+	if _, err := Open(wiring, stop); !errors.Is(err, ErrStopped) {
+		t.Fatalf("got %v, want ErrStopped", err)
+	}
+	defer store.Close(wiring.DB)
+
+	if wiring.Member == 0 {
+		t.Error("got no member id, want the store to be claimed before the signal")
+	}
+	if wiring.Start.Number != 0 {
+		t.Errorf("got the start number %d, want none", wiring.Start.Number)
 	}
 }
 
@@ -115,8 +156,15 @@ func TestANewDataDirectoryIsClosedAndAnOpenOneReported(t *testing.T) {
 		}
 
 		info, err := os.Stat(dir)
-		if err != nil || info.Mode().Perm() != mode || strings.Contains(log.String(), "chmod") != (mode == 0o755) {
-			t.Errorf("mode %v: got %v, %v, and the log %q", mode, info, err, &log)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := info.Mode().Perm(); got != mode {
+			t.Errorf("got the mode %v, want %v", got, mode)
+		}
+		openToOthers := mode == 0o755
+		if warned := strings.Contains(log.String(), "chmod"); warned != openToOthers {
+			t.Errorf("mode %v: got a warning = %v, want %v; the log is %q", mode, warned, openToOthers, &log)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func readWAL(wiring *bus.Wiring, shards []int) (walContents, error) {
 		wiring.Log.Warn("the WAL ends in a block with a bad checksum; discarding it, and comparing logs before leading")
 	}
 
-	return walContents{recovery, verdict, summary}, err
+	return walContents{recovery: recovery, verdict: verdict, summary: summary}, err
 }
 
 // markLostWrites adds a corruption mark for each shard that has lost writes in the WAL, and saves the marks.
