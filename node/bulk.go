@@ -32,7 +32,8 @@ func runBulkPace(node *bus.Node, storage *bus.Storage, root fs.FS) {
 		}
 		compactions := admit.CompactionShare(share, limit, flushes)
 		// Flushes do not yield to requests, because memory and the WAL would grow meanwhile.
-		rested := store.SetPauses(storage.DB, admit.Pause(limit, 1e6), admit.Pause(compactions, 1e6))
+		const ms = int64(time.Millisecond)
+		rested := store.SetPauses(storage.DB, admit.Pause(limit, ms), admit.Pause(compactions, ms))
 		node.CPU.Store(&textapi.CPU{Quota: cpu.Quota, ThrottledSecondsAgo: throttled, BulkShare: share,
 			RestedMs: time.Duration(rested).Milliseconds()})
 

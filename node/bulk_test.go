@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"testing"
 	"testing/fstest"
+	"time"
 
 	"tandem/node/bus"
 	"tandem/node/config"
@@ -33,10 +34,10 @@ func TestBulkWorkFollowsTheQuotaAndWaitingRequests(t *testing.T) {
 
 	limit := admit.JobLimit(0.5)
 	nodetest.Await(t, "the quota's share", func() bool { return wiring.CPU.Load().BulkShare == limit })
-	usual := bus.BulkPause(&wiring.Node, 1e6)
+	usual := bus.BulkPause(&wiring.Node, time.Millisecond)
 
 	nodetest.Await(t, "longer pauses", func() bool {
 		bus.Offer(wiring.Waited, struct{}{})
-		return bus.BulkPause(&wiring.Node, 1e6) > usual
+		return bus.BulkPause(&wiring.Node, time.Millisecond) > usual
 	})
 }

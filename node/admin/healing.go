@@ -84,7 +84,8 @@ func describeHealing(state *views.State, watch *healing.Watch, timing healing.Ti
 			continue
 		}
 
-		h := textapi.Healing{Node: t.Slots[node].Name, Sick: sick, Seconds: (wish.Left[node] + 1e9 - 1) / 1e9}
+		const second = int64(time.Second)
+		h := textapi.Healing{Node: t.Slots[node].Name, Sick: sick, Seconds: (wish.Left[node] + second - 1) / second}
 		lacks := slices.ContainsFunc(state.Views, func(v shard.View) bool { return shard.HasRole(v, node) && !v.InSync })
 		if inRing == unwanted || (unwanted && lacks) {
 			h.Reason = waiting

@@ -3,6 +3,7 @@ package admin
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"tandem/shard"
 	"tandem/shard/healing"
@@ -22,21 +23,22 @@ func TestDescribeHealing(t *testing.T) {
 	healed := running
 	healed.Views = []shard.View{{Leader: 0, Backup: 2, InSync: true}}
 
+	const second = int64(time.Second)
 	for _, c := range []struct {
 		state                  views.State
 		after, silent, present int64
 		surveys                bool
 		want                   textapi.Healing
 	}{
-		{whole, shard.Forever, 99e9, 0, false, textapi.Healing{State: "off"}},
-		{whole, 60e9, 1e9, 0, false, textapi.Healing{State: "pending", Seconds: 59}},
-		{whole, 60e9, 60e9, 0, true, textapi.Healing{State: "waiting", Reason: "full"}},
-		{running, 60e9, 61e9, 0, true, textapi.Healing{State: "running"}},
-		{running, 60e9, 61e9, 0, true, textapi.Healing{State: "waiting", Reason: "full"}},
-		{running, 60e9, 0, 0, true, textapi.Healing{State: "running", Sick: true}},
-		{healed, 60e9, 99e9, 0, false, textapi.Healing{State: "done"}},
-		{healed, 60e9, 0, 20e9, false, textapi.Healing{State: "returned", Seconds: 40}},
-		{healed, 60e9, 0, 60e9, true, textapi.Healing{State: "returned", Reason: "full"}},
+		{whole, shard.Forever, 99 * second, 0, false, textapi.Healing{State: "off"}},
+		{whole, 60 * second, second, 0, false, textapi.Healing{State: "pending", Seconds: 59}},
+		{whole, 60 * second, 60 * second, 0, true, textapi.Healing{State: "waiting", Reason: "full"}},
+		{running, 60 * second, 61 * second, 0, true, textapi.Healing{State: "running"}},
+		{running, 60 * second, 61 * second, 0, true, textapi.Healing{State: "waiting", Reason: "full"}},
+		{running, 60 * second, 0, 0, true, textapi.Healing{State: "running", Sick: true}},
+		{healed, 60 * second, 99 * second, 0, false, textapi.Healing{State: "done"}},
+		{healed, 60 * second, 0, 20 * second, false, textapi.Healing{State: "returned", Seconds: 40}},
+		{healed, 60 * second, 0, 60 * second, true, textapi.Healing{State: "returned", Reason: "full"}},
 	} {
 		var watch healing.Watch
 		watch.Present[0], watch.Present[2] = 1, 1

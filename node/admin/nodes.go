@@ -2,6 +2,7 @@ package admin
 
 import (
 	"slices"
+	"time"
 
 	"tandem/node/bus"
 	"tandem/shard"
@@ -153,7 +154,7 @@ func handleMoves(wiring *bus.Wiring, _ []string) any {
 			Users:     info.Users,
 			SentUsers: l.Users - min(l.Users, info.Reserved), // a snapshot begins with the reservations
 			Lag:       r.Log.Applied - min(r.Log.Applied, l.Stored),
-			Seconds:   float64(info.Now-l.Since) / 1e9,
+			Seconds:   float64(info.Now-l.Since) / float64(time.Second),
 			Stalled:   replica.LearnerBlocked(r),
 		}
 		switch {

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"testing"
+	"time"
 
 	"tandem/node/bus"
 	"tandem/node/nodetest"
@@ -10,7 +11,7 @@ import (
 )
 
 func TestMovesReportsEachLearner(t *testing.T) {
-	const second = int64(1e9)
+	const second = int64(time.Second)
 	wiring := nodetest.Unopened(0)
 	loop := bus.NewReplicaLoop()
 	wiring.Loops = []*bus.ReplicaLoop{loop}

@@ -169,7 +169,7 @@ func TestEventRetentionIsParsed(t *testing.T) {
 
 	for flags, want := range map[string]shard.Retention{
 		"":                     {},
-		"--event-retention=1m": {For: 60e9},
+		"--event-retention=1m": {For: int64(time.Minute)},
 		"--event-retention=forever --event-retention-mb=2": {For: shard.Forever, MaxBytes: 2 << 20},
 	} {
 		if c, err := parse(flags); err != nil || Retention(c) != want {
@@ -191,7 +191,8 @@ func TestFormattedRetentionIsParsedBack(t *testing.T) {
 			t.Errorf("%s: got %s, %v", text, FormatRetention(ns), err)
 		}
 	}
-	if ns, err := ParseRetention(FormatRetention(3605e9)); err != nil || ns != 3605e9 {
+	const odd = int64(time.Hour + 5*time.Second)
+	if ns, err := ParseRetention(FormatRetention(odd)); err != nil || ns != odd {
 		t.Errorf("an hour and 5 s: got %d, %v", ns, err)
 	}
 }

@@ -53,13 +53,13 @@ func groupDir(groups string) (dir string) {
 }
 
 func throttled(stat string) time.Duration {
-	var ns, us time.Duration
+	var ns, us int64
 	for line := range strings.Lines(stat) { // at most one line matches
 		_, _ = fmt.Sscanf(line, "throttled_time %d", &ns)
 		_, _ = fmt.Sscanf(line, "throttled_usec %d", &us)
 	}
 
-	return ns + 1000*us
+	return time.Duration(ns) + time.Duration(us)*time.Microsecond
 }
 
 // text returns a file's content, or "" if it cannot be read.
