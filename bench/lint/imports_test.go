@@ -119,8 +119,8 @@ func checkUnusedRows(packages []sourcePackage) []finding {
 	return found
 }
 
-// checkLibraryUse reports every use of sync and sync/atomic that permittedSync does not list, and in a pure package every
-// use of time that pureTime does not list.
+// checkLibraryUse reports every use of sync and sync/atomic that permittedSync does not list, and in a pure package
+// every use of time that pureTime does not list.
 func checkLibraryUse(p sourcePackage) []finding {
 	isPure := allRows()[p.name].pure
 

@@ -270,8 +270,8 @@ func (w *simWorld) recover(n *simNode) {
 	d.begin()
 }
 
-// recoverDamagedLog sets a node's disk to what is left of its log. If shard.JudgeLog sees the damage, it must name every
-// shard that has lost something.
+// recoverDamagedLog sets a node's disk to what is left of its log. If shard.JudgeLog sees the damage, it must name
+// every shard that has lost something.
 func (w *simWorld) recoverDamagedLog(n *simNode) {
 	d := &n.disk
 	pieces, shards, entries := w.readDamagedLog(&d.writeAhead)

@@ -152,7 +152,7 @@ func applyEntry(c Service, entry *raftpb.Entry, out []Effect) (Service, []Effect
 
 // snapshotMembership takes a snapshot if the entry that was just applied changes the members. A new member may need a
 // snapshot, and Raft accepts only one whose configuration includes that member.
-func snapshotMembership(c Service, applied *raftpb.Entry) {
+func snapshotMembership(c *Service, applied *raftpb.Entry) {
 	if applied.GetType() != raftpb.EntryNormal && !c.Stopped {
 		_, _ = c.Log.CreateSnapshot(c.State.Index, c.Conf, packNumbers(stateNumbers(c.State)))
 	}

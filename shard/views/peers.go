@@ -111,10 +111,10 @@ func isGone(c *Service, node int, now int64) bool {
 	return node != c.Node && now-c.peers[node].silentSince >= c.Timing.Gone
 }
 
-// yieldToStalled makes the Raft leader hand over if a store makes no progress, and relieveLeader cannot help it
-// (rule R62). A learner cannot campaign, and a voter that has missed a change of the nodes may ask only former voters.
-// The leader does so only once for a store, whose disk may be the cause.
-func yieldToStalled(c Service, now int64) Service {
+// handOverForStalled makes the Raft leader hand over if a store makes no progress, and takeOverForStalled cannot help
+// it (rule R62). A learner cannot campaign, and a voter that has missed a change of the nodes may ask only former
+// voters. The leader does so only once for a store, whose disk may be the cause.
+func handOverForStalled(c Service, now int64) Service {
 	if !mayChangeConf(&c, now) {
 		return c
 	}
@@ -140,9 +140,9 @@ func yieldToStalled(c Service, now int64) Service {
 	return c
 }
 
-// relieveLeader makes a follower take over from a Raft leader that another member cannot work with (rule R62). That
-// member's own campaigns cannot succeed: the others still hear from the leader, and its log is behind.
-func relieveLeader(c Service, now int64, out []Effect) (Service, []Effect) {
+// takeOverForStalled makes a follower take over from a Raft leader that another member cannot work with (rule R62).
+// That member's own campaigns cannot succeed: the others still hear from the leader, and its log is behind.
+func takeOverForStalled(c Service, now int64, out []Effect) (Service, []Effect) {
 	if c.State.Version < shard.ResizesSince { // earlier releases drop the vote requests of a transfer
 		return c, out
 	}

@@ -174,9 +174,9 @@ func remainingWork(state State, blocked []int) work {
 	return work{state: state, moves: shard.Moves(&state.Topology, state.Views)}
 }
 
-// overtake returns the step to take, given the one that the shards which are not blocked could take. A blocked shard
-// first loses its learner, because the cluster can have only one (rule R39).
-func overtake(state *State, blocked []int, other PlannerStep) PlannerStep {
+// freeLearnerFirst returns the step to take, given the one that the shards which are not blocked could take. A blocked
+// shard first loses its learner, because the cluster can have only one (rule R39).
+func freeLearnerFirst(state *State, blocked []int, other PlannerStep) PlannerStep {
 	for _, s := range blocked {
 		if other.Entry != nil && state.Topology.Learners[s] != shard.NoNode {
 			return PlannerStep{Entry: renewalEntry(s, state.Views[s])}
@@ -315,8 +315,8 @@ func hasWholeLog(c *Service, node int) bool {
 	return stored.matched >= c.Raft.BasicStatus().GetCommit()
 }
 
-// takeStep makes the Raft leader propose a step of the planner.
-func takeStep(c Service, step PlannerStep, now int64) Service {
+// proposeStep makes the Raft leader propose a step of the planner.
+func proposeStep(c Service, step PlannerStep, now int64) Service {
 	if step.Entry != nil {
 		c.nextPlannerStep = now + plannerEvery
 		_ = c.Raft.Propose(packNumbers(step.Entry))

@@ -102,8 +102,8 @@ type Service struct {
 	// Invariant: it is cleared only once State.Starts records this process, and is never set again.
 	CatchingUp bool
 
-	// Stopped means that the service has stopped for good, because this binary is incompatible with the cluster (rule R22)
-	// or this store or a peer's is a stale copy (rules R23, R93).
+	// Stopped means that the service has stopped for good, because this binary is incompatible with the cluster (rule
+	// R22) or this store or a peer's is a stale copy (rules R23, R93).
 	//
 	// Invariant: once it is set, it stays set and State does not change.
 	Stopped bool

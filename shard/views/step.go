@@ -20,18 +20,19 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 	if c.Stopped {
 		return c, out
 	}
-	c = updateTimeouts(c, e)
 
+	// Phase 1: the event.
+	c = updateTimeouts(c, e)
 	switch e.Kind {
 	case Ticked:
-		// Keep a Raft leader.
+		// Run the timers, which send heartbeats or start an election.
 		c = watchPeers(c, e.Now)
 		c = tick(c, e.Now)
-		c, out = relieveLeader(c, e.Now, out)
+		c, out = takeOverForStalled(c, e.Now, out) // if a member makes no progress with the leader (rule R62)
 
-		// As that leader, keep the right voters.
+		// As the Raft leader, give votes to new stores and take them from leaving ones.
 		c, out = changeVotes(c, e.Now, out)
-		c = yieldToStalled(c, e.Now)
+		c = handOverForStalled(c, e.Now) // if no follower takes over for that member
 		c = leaveJoint(c, e.Now)
 
 		// Propose what the cluster state lacks. Raft may drop a proposal, so each is repeated until it has an effect.
@@ -40,12 +41,12 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		c = proposeZones(c, e.Now)
 		c = recordProgress(c, e)
 
-		// As the leader, go on adding, draining or replacing a node.
+		// As the Raft leader, go on adding, draining or replacing a node. Shards that are blocked let the others pass.
 		if isStepDue(&c, e.Now) {
-			rest := remainingWork(c.State, e.Blocked)
-			step := NextStep(&rest.state, rest.moves, presenceOf(&c, e.Now))
-			step = overtake(&c.State, rest.skipped, step)
-			c = takeStep(c, step, e.Now)
+			remaining := remainingWork(c.State, e.Blocked)
+			planned := NextStep(&remaining.state, remaining.moves, presenceOf(&c, e.Now))
+			planned = freeLearnerFirst(&c.State, remaining.skipped, planned)
+			c = proposeStep(c, planned, e.Now)
 		}
 	case MessageReceived:
 		c, out = onMessage(c, e, out)
@@ -62,16 +63,16 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 	case Saved:
 		c, out = onSaved(c, out)
 	}
-	c, out = checkSelf(c, out)
+	c, out = checkSelf(c, out) // the event may have shown that this store is a stale copy
 
-	// This is the "Ready" loop that the Raft library asks of its user, with asynchronous writes.
+	// Phase 2: the "Ready" loop that the Raft library asks of its user, with asynchronous writes.
 	for hasRaftWork(&c) {
 		var committed *raftpb.Message
 		c, committed, out = drainReady(c, out)
 		for _, entry := range committed.GetEntries() {
 			c, out = applyEntry(c, entry, out)
 			c, out = checkSelf(c, out) // the entry may record this process's start, or disqualify it
-			snapshotMembership(c, entry)
+			snapshotMembership(&c, entry)
 		}
 		c, out = advance(c, committed, out)
 	}
@@ -79,6 +80,7 @@ func Step(c Service, e *Event, out []Effect) (Service, []Effect) {
 		return c, out
 	}
 
+	// Phase 3: publish. A process must first get its start recorded, unless phase 2 has just seen that happen.
 	c = proposeStart(c)
 	c, out = publishState(c, out)
 
