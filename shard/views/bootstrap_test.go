@@ -9,41 +9,82 @@ import (
 
 func TestDecideBootstrap(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 6}
-	store := func(node int, n byte) uint64 { return shard.MemberID(node, [16]byte{n}) }
-	a, b, c := store(0, 1), store(1, 2), store(2, 3)
-	founders, silent := []uint64{a, b, c}, shard.Greeting{}
+	a, b, c := memberID(0, 1), memberID(1, 2), memberID(2, 3)
+	founders := []uint64{a, b, c}
+	silent := shard.Greeting{}
+
 	cases := []struct {
 		name  string
 		self  uint64
 		heard []shard.Greeting
 		want  Bootstrap
 	}{
-		{"no node responds", a, []shard.Greeting{silent, silent, silent},
-			Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [1 2]"}},
-		{"one is missing", a, []shard.Greeting{{Member: a}, {Member: b}, silent},
-			Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [2]"}},
-		{"the wrong node responds", a, []shard.Greeting{silent, {Member: c}, {Member: c}},
-			Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [1]"}},
-		{"all respond", a, []shard.Greeting{silent, {Member: b}, {Member: c}}, Bootstrap{Members: founders}},
-		{"all respond, but node 0 decides", b, []shard.Greeting{{Member: a}, silent, {Member: c}},
-			Bootstrap{Reason: "all nodes have responded; waiting for node 0 to bootstrap the cluster"}},
-		{"bootstrapped while it was away", c, []shard.Greeting{{Member: a, Founders: founders}, silent, silent},
-			Bootstrap{Members: founders}},
-		{"node 0 forgot its bootstrap before it was stored", a, []shard.Greeting{silent, {Member: b, Founders: founders},
-			{Member: c}}, Bootstrap{Members: founders}},
-		{"bootstrapped without it", store(1, 9), []shard.Greeting{{Member: a, Founders: founders}, silent, {Member: c}},
-			Bootstrap{Join: true}},
-		{"node 0 lost its store", store(0, 9), []shard.Greeting{silent, {Member: b}, {Member: c, Founders: founders}},
-			Bootstrap{Join: true}},
-		{"a bootstrap of another size", a, []shard.Greeting{silent, {Member: b, Founders: []uint64{a, b}}, {Member: c}},
-			Bootstrap{Members: founders}},
-		{"a bootstrap in another order", a, []shard.Greeting{silent, {Member: b, Founders: []uint64{b, a, c}}, {Member: c}},
-			Bootstrap{Members: founders}},
+		{name: "no node responds", self: a, heard: []shard.Greeting{silent, silent, silent},
+			want: Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [1 2]"}},
+		{name: "one is missing", self: a, heard: []shard.Greeting{{Member: a}, {Member: b}, silent},
+			want: Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [2]"}},
+		{name: "the wrong node responds", self: a, heard: []shard.Greeting{silent, {Member: c}, {Member: c}},
+			want: Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [1]"}},
+		{name: "all respond", self: a, heard: []shard.Greeting{silent, {Member: b}, {Member: c}},
+			want: Bootstrap{Members: founders}},
+		{name: "all respond, but node 0 decides", self: b, heard: []shard.Greeting{{Member: a}, silent, {Member: c}},
+			want: Bootstrap{Reason: "all nodes have responded; waiting for node 0 to bootstrap the cluster"}},
+		{name: "bootstrapped while it was away", self: c,
+			heard: []shard.Greeting{{Member: a, Founders: founders}, silent, silent}, want: Bootstrap{Members: founders}},
+		{name: "node 0 forgot its bootstrap before it was stored", self: a,
+			heard: []shard.Greeting{silent, {Member: b, Founders: founders},
+				{Member: c}}, want: Bootstrap{Members: founders}},
+		{name: "bootstrapped without it", self: memberID(1, 9),
+			heard: []shard.Greeting{{Member: a, Founders: founders}, silent, {Member: c}}, want: Bootstrap{Join: true}},
+		{name: "node 0 lost its store", self: memberID(0, 9),
+			heard: []shard.Greeting{silent, {Member: b}, {Member: c, Founders: founders}}, want: Bootstrap{Join: true}},
+		{name: "a bootstrap of another size", self: a,
+			heard: []shard.Greeting{silent, {Member: b, Founders: []uint64{a, b}}, {Member: c}},
+			want:  Bootstrap{Members: founders}},
+		{name: "a bootstrap in another order", self: a,
+			heard: []shard.Greeting{silent, {Member: b, Founders: []uint64{b, a, c}}, {Member: c}},
+			want:  Bootstrap{Members: founders}},
 	}
+
 	for _, k := range cases {
-		got := DecideBootstrap(l, k.self, k.heard)
-		if !slices.Equal(got.Members, k.want.Members) || got.Join != k.want.Join || got.Reason != k.want.Reason {
-			t.Errorf("%s: got %+v, want %+v", k.name, got, k.want)
+		t.Run(k.name, func(t *testing.T) {
+			got := DecideBootstrap(l, k.self, k.heard)
+
+			if !slices.Equal(got.Members, k.want.Members) {
+				t.Errorf("got founders %x, want %x", got.Members, k.want.Members)
+			}
+			if got.Join != k.want.Join {
+				t.Errorf("got Join = %t, want %t", got.Join, k.want.Join)
+			}
+			if got.Reason != k.want.Reason {
+				t.Errorf("got reason %q, want %q", got.Reason, k.want.Reason)
+			}
+		})
+	}
+}
+
+func TestBootstrapIsDeterministic(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 24}
+	members := []uint64{memberID(0, 3), memberID(1, 2), memberID(2, 1)}
+
+	saved := InitialEntries(l, members)
+	if again := InitialEntries(l, slices.Clone(members)); !sameEntries(again, saved) {
+		t.Errorf("the second bootstrap: got %v, want %v", again, saved)
+	}
+
+	c, err := Load(Process{Member: members[1], Most: InitialVersion}, l, DefaultTiming, saved, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := c.State.Index; got != 1 {
+		t.Errorf("got index %d, want 1", got)
+	}
+	if got := c.State.Members; !slices.Equal(got, members) {
+		t.Errorf("got members %x, want %x", got, members)
+	}
+	for s := range l.Shards {
+		if got, want := c.State.Views[s], shard.InitialView(l, s); got != want {
+			t.Errorf("shard %d: got view %+v, want %+v", s, got, want)
 		}
 	}
 }
@@ -100,11 +141,14 @@ func TestFoundersAgreeOnTheInitialState(t *testing.T) {
 }
 
 func TestFoundersAreOriginalMembers(t *testing.T) {
-	one, two, three := shard.MemberID(1, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(1, [16]byte{3})
-	zero, other := shard.MemberID(0, [16]byte{1}), shard.MemberID(2, [16]byte{1})
-	b := State{Members: []uint64{zero, three, other}, Replaced: []uint64{one, two}}
-	if got := Founders(b); !slices.Equal(got, []uint64{zero, one, other}) || b.Members[1] != three {
-		t.Errorf("got founders %x, want the first store of each node", got)
+	first, second, third := memberID(1, 1), memberID(1, 2), memberID(1, 3) // the stores that node 1 has had
+	state := State{Members: []uint64{memberID(0, 1), third, memberID(2, 1)}, Replaced: []uint64{first, second}}
+
+	if got, want := Founders(state), []uint64{memberID(0, 1), first, memberID(2, 1)}; !slices.Equal(got, want) {
+		t.Errorf("got founders %x, want %x", got, want)
+	}
+	if got := state.Members[1]; got != third {
+		t.Errorf("the state's member became %x, want it to stay %x", got, third)
 	}
 	if got := Founders(State{}); len(got) > 0 {
 		t.Errorf("empty state: got founders %x, want none", got)

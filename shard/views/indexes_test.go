@@ -126,3 +126,73 @@ func TestFirstFieldsAreEnabledOnce(t *testing.T) {
 	restart(shard.FieldIndexesSince)
 	check("after a restart", inSlots("", "name"))
 }
+
+func wantIndexes(t *testing.T, when string, state State, want shard.IndexSet, revision uint64) {
+	t.Helper()
+	if state.Indexes != want {
+		t.Fatalf("%s: got indexes %b, want %b", when, state.Indexes, want)
+	}
+	if state.IndexRevision != revision {
+		t.Fatalf("%s: got revision %d, want %d", when, state.IndexRevision, revision)
+	}
+}
+
+func TestIndexEntriesApplyOnceAndInOrder(t *testing.T) {
+	email, group := shard.IndexBit(shard.EmailIndex), shard.IndexBit(shard.GroupIndex)
+	var state State
+
+	for _, step := range []struct {
+		name     string
+		entry    []byte
+		want     shard.IndexSet
+		revision uint64
+	}{
+		{name: "a create", entry: IndexEntry(0, shard.EmailIndex, true), want: email, revision: 1},
+		{name: "the other index", entry: IndexEntry(1, shard.GroupIndex, true), want: bothIndexes, revision: 2},
+		{name: "a drop", entry: IndexEntry(2, shard.EmailIndex, false), want: group, revision: 3},
+		{name: "a late copy of the create", entry: IndexEntry(0, shard.EmailIndex, true), want: group, revision: 3},
+		{name: "a drop that changes nothing", entry: IndexEntry(3, shard.EmailIndex, false), want: group, revision: 4},
+		{name: "a create that it has overtaken", entry: IndexEntry(3, shard.EmailIndex, true), want: group, revision: 4},
+		{name: "a revision from the future", entry: IndexEntry(5, shard.GroupIndex, false), want: group, revision: 4},
+	} {
+		state = after(t, state, step.entry)
+		wantIndexes(t, step.name, state, step.want, step.revision)
+	}
+}
+
+func TestMalformedIndexEntriesAreRejected(t *testing.T) {
+	const revision, email, enable = 4, uint64(shard.EmailIndex), 1
+
+	for name, numbers := range map[string][]uint64{
+		"no action":         {revision, email},
+		"an unknown index":  {revision, uint64(shard.NumIndexes), enable},
+		"an unknown action": {revision, email, enable + 1},
+		"a trailing number": {revision, email, enable, 0},
+	} {
+		_, err := nextState(EntryRules, State{IndexRevision: revision}, EncodeEntry(EntryIndex, numbers...))
+		if !errors.Is(err, ErrVersion) {
+			t.Errorf("%s: got %v, want ErrVersion", name, err)
+		}
+	}
+}
+
+func TestFirstIndexesAreEnabledOnce(t *testing.T) {
+	n := newServiceNet(t, 3, 26)
+	n.most = slices.Repeat([]uint64{shard.IndexesSince}, 3)
+	for i, at := range n.nodes {
+		n.restart(i)
+		at.service.FirstIndexes = bothIndexes
+	}
+	settled := func() State {
+		n.run(3*sec, nil)
+		n.same()
+		return n.nodes[1].state
+	}
+	wantIndexes(t, "a new cluster", settled(), bothIndexes, 2)
+
+	n.commit(IndexEntry(2, shard.EmailIndex, false))
+	wantIndexes(t, "after a drop", settled(), shard.IndexBit(shard.GroupIndex), 3)
+
+	n.replaceStore(1)
+	wantIndexes(t, "on a new store", settled(), shard.IndexBit(shard.GroupIndex), 3)
+}

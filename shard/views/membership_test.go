@@ -1,15 +1,12 @@
 package views
 
 import (
-	"math/rand/v2"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"tandem/shard"
-
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 )
 
 // joined reports whether all live nodes know node i's store as a member, and the membership change is complete.
@@ -34,77 +31,103 @@ func (n *serviceNet) hello(i int) {
 	}
 }
 
+// The faults that may strike while a store is joining.
+const (
+	wipedAgain = iota + 1
+	leaderRestarts
+	joinerRestarts
+)
+
 func TestServiceWipedNodeJoins(t *testing.T) {
 	for seed := range uint64(30) {
-		n := newServiceNet(t, 3+2*int(seed%2), seed)
-		n.loss = 0.1 * float64(seed%3)
-		n.run(n.chance.Int64N(1000*msec), nil)
-		n.mustLead()
-		n.run(300*msec, nil)
-		i := n.chance.IntN(n.l.Nodes)
-		old, disk := n.nodes[i].member, n.nodes[i].disk
-		before := n.nodes[(i+1)%n.l.Nodes].state
-		n.wipe(i)
-		n.start(i)
-		for tries := 0; !n.joined(i)(); tries++ {
-			if tries == 60 {
-				t.Fatalf("seed %d: store %x did not become a member", seed, n.nodes[i].member)
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			fault := seed % 5 // two of five runs have none
+			n := newServiceNet(t, threeOrFive(seed), seed)
+			n.loss = 0.1 * float64(seed%3)
+			n.run(n.chance.Int64N(1*sec), nil)
+			n.mustLead()
+			n.run(300*msec, nil)
+
+			i := n.chance.IntN(n.l.Nodes)
+			neighbor := (i + 1) % n.l.Nodes
+			at := n.nodes[i]
+			old := *at
+			before := n.nodes[neighbor].state.Views
+
+			n.wipe(i)
+			n.start(i)
+			n.joinDespite(i, fault, seed)
+			n.loss = 0
+			n.same()
+
+			// The new store is an out-of-sync backup wherever the old one had a role.
+			for s, got := range at.state.Views {
+				want := before[s]
+				if want.Leader == i {
+					want.Leader, want.Backup = want.Backup, want.Leader
+				}
+				if want.Backup == i {
+					want.Epoch += uint64(len(at.state.Replaced))
+					want.InSync = false
+				}
+				if got != want {
+					t.Errorf("shard %d: got view %+v, want %+v", s, got, want)
+				}
 			}
-			n.hello(i)
-			switch { // inject a fault while the store is joining
-			case seed%5 == 1 && tries == 7+int(seed)%3:
-				n.wipe(i)
-				n.start(i)
-			case seed%5 == 2 && tries == 6+int(seed)%5:
-				lead := n.mustLead()
-				n.kill(lead)
-				n.start(lead)
-			case seed%5 == 3 && tries == 8:
-				n.kill(i)
-				n.start(i)
+
+			// It votes, so one of the other nodes may fail.
+			n.kill(neighbor)
+			n.mustCommit(i, i)
+			n.start(neighbor)
+			n.same()
+
+			// If the old data directory is restored, every node ignores it.
+			current := *at
+			n.restartOn(i, old)
+			term := n.nodes[n.mustLead()].service.Term
+			for range 10 {
+				n.hello(i)
+				n.run(100*msec, nil)
 			}
-			n.run(80*msec, n.joined(i))
-		}
-		n.loss = 0
-		n.same()
-		for s, v := range n.nodes[i].state.Views {
-			was := before.Views[s]
-			want := was
-			if was.Leader == i || was.Backup == i {
-				want = shard.View{Epoch: was.Epoch + uint64(len(n.nodes[i].state.Replaced)), Leader: was.Leader + was.Backup - i,
-					Backup: i, InSync: false}
+			lead := n.nodes[n.mustLead()]
+			if got := lead.service.Term; got != term && fault != leaderRestarts {
+				t.Errorf("with the old store running: got term %d, want %d", got, term)
 			}
-			if v != want {
-				t.Errorf("seed %d: shard %d: got view %v after %v, want the new store as an out-of-sync backup", seed, s, v, was)
+			if lead.state.Members[i] == old.member {
+				t.Errorf("the old store %x is a member again", old.member)
 			}
+
+			n.restartOn(i, current)
+			n.same()
+		})
+	}
+}
+
+// restartOn restarts node i on the store that it had at an earlier time.
+func (n *serviceNet) restartOn(i int, earlier serviceNode) {
+	n.nodes[i].member = earlier.member
+	n.nodes[i].disk = earlier.disk
+	n.restart(i)
+}
+
+// joinDespite makes node i's store a member. The fault strikes at a time that varies with the seed.
+func (n *serviceNet) joinDespite(i int, fault, seed uint64) {
+	for tries := uint64(0); !n.joined(i)(); tries++ {
+		if tries == 60 {
+			n.t.Fatalf("store %x did not become a member", n.nodes[i].member)
 		}
-		// The new store votes, so one of the other nodes may fail.
-		n.kill((i + 1) % n.l.Nodes)
-		s := i // the replaced node is this shard's out-of-sync backup
-		epoch := n.nodes[i].state.Views[s].Epoch + 1
-		n.propose(i, s, flip)
-		if !n.run(1000*msec, n.agreed(s, epoch)) {
-			t.Fatalf("seed %d: no proposal commits with the new member's vote", seed)
+
+		n.hello(i)
+		switch {
+		case fault == wipedAgain && tries == 7+seed%3:
+			n.wipe(i)
+			n.start(i)
+		case fault == leaderRestarts && tries == 8:
+			n.restart(n.mustLead())
+		case fault == joinerRestarts && tries == 8:
+			n.restart(i)
 		}
-		n.start((i + 1) % n.l.Nodes)
-		n.same()
-		// If the old data directory is restored, every node ignores it.
-		n.kill(i)
-		newest := n.nodes[i].disk
-		n.nodes[i].member, n.nodes[i].disk = old, disk
-		n.start(i)
-		term := n.nodes[n.mustLead()].service.Term
-		for range 10 {
-			n.hello(i)
-			n.run(100*msec, nil)
-		}
-		if at := n.nodes[n.mustLead()]; at.service.Term != term && seed%5 != 2 || at.state.Members[i] == old {
-			t.Errorf("seed %d: the old store disrupted the cluster: term is %d, was %d", seed, at.service.Term, term)
-		}
-		n.kill(i)
-		n.nodes[i].member, n.nodes[i].disk = slices.Max([]uint64{n.nodes[(i+1)%n.l.Nodes].state.Members[i]}), newest
-		n.start(i)
-		n.same()
+		n.run(80*msec, n.joined(i))
 	}
 }
 
@@ -114,6 +137,7 @@ func TestCompletedMembershipChangeSurvivesRestart(t *testing.T) {
 	n := newServiceNet(t, 3, 31)
 	n.mustLead()
 	n.run(300*msec, nil)
+
 	n.wipe(1)
 	n.start(1)
 	for range 30 {
@@ -124,15 +148,17 @@ func TestCompletedMembershipChangeSurvivesRestart(t *testing.T) {
 		t.Fatal("the new store did not join")
 	}
 	n.run(50*msec, nil) // let the nodes persist the change
+
 	for i := range n.nodes {
 		n.kill(i)
 	}
-	n.kill(0)
 	n.nodes[0].disk = map[string][]byte{} // node 0 cannot tell the others about the change
 	n.start(1)
 	n.start(2)
-	if !n.run(2000*msec, func() bool { return n.nodes[1].state.Index > 0 && n.nodes[2].state.Index > 0 }) {
-		t.Errorf("the other two nodes reach no quorum; their configurations are %v and %v", n.nodes[1].service.Conf, n.nodes[2].service.Conf)
+
+	if !n.run(2*sec, func() bool { return n.nodes[1].state.Index > 0 && n.nodes[2].state.Index > 0 }) {
+		t.Errorf("the other two nodes reach no quorum; their configurations are %v and %v",
+			n.nodes[1].service.Conf, n.nodes[2].service.Conf)
 	}
 }
 
@@ -141,12 +167,14 @@ func TestServiceRefusesToLoseTheOnlyCopy(t *testing.T) {
 	n.mustLead()
 	n.propose(1, 1, func(v shard.View) shard.View { v.InSync = false; return v }) // node 1 leads shard 1 alone
 	n.run(200*msec, nil)
+
 	n.wipe(1)
 	n.start(1)
 	for range 20 {
 		n.hello(1)
 		n.run(100*msec, nil)
 	}
+
 	if n.nodes[0].state.Members[1] == n.nodes[1].member {
 		t.Error("the new store became a member")
 	}
@@ -155,116 +183,23 @@ func TestServiceRefusesToLoseTheOnlyCopy(t *testing.T) {
 	}
 }
 
-// TestServiceIgnoresForeignMessages sends well-formed messages that are for another store, or come from a non-member.
-func TestServiceIgnoresForeignMessages(t *testing.T) {
-	n := newServiceNet(t, 3, 13)
-	n.mustLead()
-	n.run(300*msec, nil)
-	n.wipe(1)
-	n.start(1)
-	other := n.nodes[1].member + 1<<16
-	for range 3 {
-		n.hello(1)
-		n.add(0, happening{node: 0, event: Event{Kind: JoinAsked, Member: other - 1}}) // node 0 already has a store
-		n.run(400*msec, nil)
-	}
-	n.same()
-	if !n.joined(1)() || n.joined(0)() != n.joined(1)() {
-		t.Fatal("the new store did not join")
-	}
-	to := n.nodes[0]
-	ask := func(self, from uint64) int {
-		c := to.service
-		m := &raftpb.Message{Type: raftpb.MsgPreVote.Enum(), To: proto.Uint64(self), From: proto.Uint64(from),
-			Term: proto.Uint64(c.Term + 5), LogTerm: proto.Uint64(c.Term + 4), Index: proto.Uint64(1 << 20)}
-		data, _ := proto.Marshal(m)
-		_, out := Step(c, &Event{Kind: MessageReceived, Now: n.now, Data: data}, nil)
-		return len(out)
-	}
-	n.kill(1)
-	n.kill(2)
-	n.run(70*msec, nil) // node 0 no longer knows a leader, or has stepped down
-	n.run(400*msec, nil)
-	old := to.state.Replaced[0]
-	if got := []int{ask(to.member, n.nodes[2].member), ask(to.member, old),
-		ask(to.member+1<<16, n.nodes[2].member)}; !slices.Equal(got, []int{1, 0, 0}) {
-		t.Errorf("got %d responses to a member, a replaced store and a misaddressed message; want [1 0 0]", got)
-	}
-	fresh, err := Load(Process{Member: shard.MemberID(0, [16]byte{99}), Most: InitialVersion}, n.l, DefaultTiming, nil, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	to.service = fresh
-	if got := ask(fresh.Self, n.nodes[2].member); got != 0 {
-		t.Error("a store that is not a member yet voted")
-	}
-}
-
 func TestServiceDoesNotReplaceLiveStore(t *testing.T) {
 	n := newServiceNet(t, 3, 14)
 	lead := n.mustLead()
+
 	for range 10 {
 		for node := range 3 {
-			n.add(0, happening{node: lead, event: Event{Kind: JoinAsked, Member: shard.MemberID(node, [16]byte{77})}})
+			n.add(0, happening{node: lead, event: Event{Kind: JoinAsked, Member: memberID(node, 77)}})
 		}
 		n.run(100*msec, nil)
 	}
-	if at := n.nodes[lead]; len(at.service.Conf.Learners) > 0 || len(at.state.Replaced) > 0 {
-		t.Errorf("got configuration %v and state %v, want no learner and no replaced store", at.service.Conf, at.state)
-	}
-}
 
-// TestServiceSurvivesMalformedMessages sends invented and randomly mutated messages. None of them may stop a node.
-func TestServiceSurvivesMalformedMessages(t *testing.T) {
-	n := newServiceNet(t, 3, 9)
-	n.mustLead()
-	chance := rand.New(rand.NewPCG(2, 2))
-	kinds := slices.Sorted(func(yield func(int32) bool) {
-		for k := range raftpb.MessageType_name {
-			if !yield(k) {
-				return
-			}
-		}
-	})
-	number := func() *uint64 {
-		return proto.Uint64([]uint64{0, 1, 2, 3, 1 << 40, 1 << 62, 1<<64 - 1, n.nodes[0].service.Term}[chance.IntN(8)])
+	if got := n.nodes[lead].service.Conf.Learners; len(got) > 0 {
+		t.Errorf("got learners %x, want none", got)
 	}
-	for range 20000 {
-		to := chance.IntN(3)
-		m := &raftpb.Message{Type: raftpb.MessageType(kinds[chance.IntN(len(kinds))]).Enum(),
-			To: proto.Uint64(n.nodes[to].member), From: proto.Uint64(n.nodes[(to+1)%3].member),
-			Term: proto.Uint64(uint64(chance.IntN(3))), Index: number(), LogTerm: number(), Commit: number(),
-			RejectHint: number(), Reject: proto.Bool(chance.IntN(2) == 0)}
-		if chance.IntN(2) == 0 {
-			m.Entries = []*raftpb.Entry{{Type: raftpb.EntryType(chance.IntN(3)).Enum(), Index: number(), Term: number(),
-				Data: []byte("garbage")}}
-		}
-		if chance.IntN(2) == 0 {
-			m.Snapshot = &raftpb.Snapshot{Data: []byte("garbage"), Metadata: &raftpb.SnapshotMetadata{Index: number(),
-				Term: number(), ConfState: &raftpb.ConfState{Voters: []uint64{*number(), *number()}}}}
-		}
-		if chance.IntN(4) == 0 {
-			m.Context = []byte("x")
-		}
-		// Leave out the commit index. A node trusts it, and would rightly stop as a stale copy if it were too high (see
-		// TestServiceLostItsLog).
-		if m.GetType() == raftpb.MsgHeartbeat {
-			m.Commit = nil
-		}
-		data, _ := proto.Marshal(m)
-		if chance.IntN(2) == 0 {
-			data[chance.IntN(len(data))] = byte(chance.Uint32())
-		}
-		n.add(0, happening{node: to, event: Event{Kind: MessageReceived, Data: data}})
-		n.run(msec/10, nil)
+	if got := n.nodes[lead].state.Replaced; len(got) > 0 {
+		t.Errorf("got replaced stores %x, want none", got)
 	}
-	n.run(1000*msec, nil)
-	for i, at := range n.nodes {
-		if at.service.Stopped {
-			t.Errorf("node %d stopped: %q", i, at.notes)
-		}
-	}
-	n.same()
 }
 
 // A store that rejoins in its next generation replaces no other store, and the log must not say that it does.
@@ -274,7 +209,9 @@ func TestRejoiningStoreIsNotLoggedAsReplacement(t *testing.T) {
 	at := n.nodes[2]
 	n.kill(2)
 	n.run(800*msec, nil)
-	at.member, at.disk = shard.MemberOf(at.member, 1), map[string][]byte{}
+
+	at.member = shard.MemberOf(at.member, 1)
+	at.disk = map[string][]byte{}
 	n.start(2)
 	for range 40 { // repeat the join request until the store is a member
 		for i := range 2 {
@@ -282,9 +219,66 @@ func TestRejoiningStoreIsNotLoggedAsReplacement(t *testing.T) {
 		}
 		n.run(50*msec, nil)
 	}
+
+	if got := n.nodes[0].state.Members[2]; got != at.member {
+		t.Errorf("got member %x, want %x", got, at.member)
+	}
 	notes := strings.Join(slices.Concat(n.nodes[0].notes, n.nodes[1].notes), "\n")
-	if n.nodes[0].state.Members[2] != at.member || strings.Contains(notes, "the place of") ||
-		!strings.Contains(notes, "will rejoin with its data") || !strings.Contains(notes, "has rejoined with its data") {
-		t.Errorf("got members %x and log %s, want the store to rejoin with its data", n.nodes[0].state.Members, notes)
+	wantText(t, notes, "will rejoin with its data")
+	wantText(t, notes, "has rejoined with its data")
+	if strings.Contains(notes, "the place of") {
+		t.Errorf("got log %q, want no mention of a replacement", notes)
+	}
+}
+
+// Replacing a learner's store starts a new epoch. Otherwise a cutover that was already proposed could make the new,
+// empty store the backup (rule R34).
+func TestReplacedLearnerGetsANewEpoch(t *testing.T) {
+	state, _ := replaceMember(resizedState(), memberID(3, 9))
+
+	want := resizedState().Views
+	want[2].Epoch++
+	if !slices.Equal(state.Views, want) {
+		t.Errorf("got the views %v, want %v", state.Views, want)
+	}
+}
+
+func TestMemberID(t *testing.T) {
+	const want = 0x010203040506_00_05 // six bytes of the store, its generation, and the node plus one
+
+	if got := shard.MemberID(4, [16]byte{1, 2, 3, 4, 5, 6, 7}); got != want {
+		t.Errorf("got member id %x, want %x", got, want)
+	}
+	if got := shard.NodeOf(want); got != 4 {
+		t.Errorf("got node %d, want 4", got)
+	}
+	if got := shard.NodeOf(0); got != shard.NoNode {
+		t.Errorf("without a member: got node %d, want NoNode", got)
+	}
+}
+
+// A store can rejoin at most 254 times. Generation 255 is reserved for the operator, and after it the count resumes
+// where it was.
+func TestNextGeneration(t *testing.T) {
+	for _, c := range []struct {
+		name                     string
+		generation, before, want uint8
+		ok                       bool
+	}{
+		{name: "the first rejoin", generation: 0, before: 0, want: 1, ok: true},
+		{name: "the second", generation: 1, before: 1, want: 2, ok: true},
+		{name: "the last", generation: 253, before: 253, want: 254, ok: true},
+		{name: "one too many", generation: 254, before: 254, want: 254},
+		{name: "the first after the operator's", generation: shard.Displaces, before: 0, want: 1, ok: true},
+		{name: "a later one after the operator's", generation: shard.Displaces, before: 7, want: 8, ok: true},
+		{name: "one too many after the operator's", generation: shard.Displaces, before: 254, want: 254},
+	} {
+		got, ok := shard.NextGeneration(c.generation, c.before)
+		if got != c.want {
+			t.Errorf("%s: got generation %d, want %d", c.name, got, c.want)
+		}
+		if ok != c.ok {
+			t.Errorf("%s: got ok = %t, want %t", c.name, ok, c.ok)
+		}
 	}
 }

@@ -3,23 +3,27 @@ package views
 import (
 	"bytes"
 	"container/heap"
-	"encoding/binary"
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
-
-	"tandem/shard"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"tandem/shard"
 )
 
 // The tests run view services in virtual time, over a network and disks that delay and lose data. One seed determines a
 // run.
 
-const msec = 1_000_000
+const (
+	msec = int64(time.Millisecond)
+	sec  = int64(time.Second)
+)
 
 // happening is a scheduled event for a node. process identifies the run of the node that it is meant for, so that
 // events for a killed process are dropped.
@@ -85,9 +89,12 @@ func (n *serviceNet) process(i int) Process {
 		most = int(n.most[i])
 	}
 	at := n.nodes[i]
-	start, former := Start{uint64(len(at.nonces)) + 1, n.chance.Uint64()}, at.nonces
+	former := at.nonces
+	start := Start{Number: uint64(len(former)) + 1, Nonce: n.chance.Uint64()}
 	at.nonces = append([]uint64{start.Nonce}, former...)
-	return Process{at.member, start, former, InitialVersion, uint64(most), EntryRules}
+
+	return Process{Member: at.member, Start: start, Former: former, Least: InitialVersion, Most: uint64(most),
+		Rules: EntryRules}
 }
 
 func newServiceNet(t *testing.T, nodes int, seed uint64) *serviceNet {
@@ -118,15 +125,11 @@ func (n *serviceNet) add(after int64, h happening) {
 
 func (n *serviceNet) start(i int) {
 	at := n.nodes[i]
-	entries := []SavedEntry{}
-	for key, value := range at.disk {
-		entries = append(entries, SavedEntry{Key: key, Value: value})
-	}
 	timing := DefaultTiming
 	if n.raise > 0 {
 		timing.RaiseAfter = n.raise
 	}
-	service, err := Load(n.process(i), n.l, timing, entries, n.now)
+	service, err := Load(n.process(i), n.l, timing, savedEntries(at.disk), n.now)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -144,6 +147,27 @@ func (n *serviceNet) start(i int) {
 }
 
 func (n *serviceNet) kill(i int) { n.nodes[i].alive = false; n.nodes[i].process++ }
+
+func (n *serviceNet) restart(i int) {
+	n.kill(i)
+	n.start(i)
+}
+
+// restartEach restarts one node after the other.
+func (n *serviceNet) restartEach() {
+	for i := range n.nodes {
+		n.restart(i)
+	}
+}
+
+func savedEntries(disk map[string][]byte) []SavedEntry {
+	var entries []SavedEntry
+	for key, value := range disk {
+		entries = append(entries, SavedEntry{Key: key, Value: value})
+	}
+
+	return entries
+}
 
 // wipe gives node i an empty data directory.
 func (n *serviceNet) wipe(i int) {
@@ -262,7 +286,7 @@ func (n *serviceNet) promised(i int, data []byte) {
 		n.t.Fatalf("node %d sent %v before persisting it; persisted state: %v", i, m, hard)
 	}
 	if kind == raftpb.MsgAppResp && !m.GetReject() && m.GetIndex() > snapshot.GetMetadata().GetIndex() {
-		if at.disk[keyEntry+string(binary.BigEndian.AppendUint64(nil, m.GetIndex()))] == nil {
+		if at.disk[entryKey(m.GetIndex())] == nil {
 			n.t.Fatalf("node %d sent %v before persisting the entry", i, m)
 		}
 	}
@@ -322,6 +346,15 @@ func (n *serviceNet) propose(i, s int, change func(shard.View) shard.View) {
 	n.add(0, happening{node: i, ask: true})
 }
 
+// commit makes the leader append an entry without validation, as a binary that knows its kind would.
+func (n *serviceNet) commit(data []byte) {
+	n.t.Helper()
+	lead := n.nodes[n.mustLead()]
+	if err := lead.service.Raft.Propose(data); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
 func flip(v shard.View) shard.View { v.InSync = !v.InSync; return v }
 
 // replaced returns a condition that holds once the node after lead in the ring knows a different leader.
@@ -363,6 +396,28 @@ func (n *serviceNet) same() {
 			n.t.Logf("node %d: lead %x term %d state %v", i, at.service.Lead, at.service.Term, at.state)
 		}
 		n.t.Fatal("the nodes did not converge on one state")
+	}
+}
+
+// mustStop waits until node i has stopped, and returns the lines of its log, of which there is at least one.
+func (n *serviceNet) mustStop(i int, within int64) []string {
+	n.t.Helper()
+	at := n.nodes[i]
+
+	if !n.run(within, func() bool { return at.service.Stopped }) {
+		n.t.Fatalf("node %d still runs, want it stopped; its log is %q", i, at.notes)
+	}
+	if len(at.notes) == 0 {
+		n.t.Fatalf("node %d stopped without logging why", i)
+	}
+
+	return at.notes
+}
+
+func wantText(t *testing.T, got, want string) {
+	t.Helper()
+	if !strings.Contains(got, want) {
+		t.Errorf("got %q, want it to contain %q", got, want)
 	}
 }
 

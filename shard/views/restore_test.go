@@ -99,3 +99,27 @@ func TestTheLayoutIsFoundInAStateWithZones(t *testing.T) {
 		t.Errorf("got %d nodes, want 3", got.Nodes)
 	}
 }
+
+func TestRecoveryKeepsTheLatestIndexes(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 3}
+	members := threeMembers()
+	early := initialState(l, Bootstrap{Members: members})
+	early.Indexes = bothIndexes
+	early.IndexRevision = 2
+	late := withFields(withIndexes(early))
+	late.Index = 50
+
+	entries := RecoveredEntries(l, Recovery{Known: []State{late, early}, Members: members,
+		Winners: []shard.Winner{{Node: 0}, {Node: 1}, {Node: 2}}, Epoch: 100})
+	c, err := Load(Process{Member: members[0], Most: InitialVersion}, l, DefaultTiming, entries, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got, want := EnabledIndexes(&c.State), EnabledIndexes(&late); got != want {
+		t.Errorf("got indexes %v, want %v", got, want)
+	}
+	if got, want := c.State.IndexRevision, late.IndexRevision; got != want {
+		t.Errorf("got revision %d, want %d", got, want)
+	}
+}

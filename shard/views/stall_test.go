@@ -34,7 +34,7 @@ func TestServiceAfterAStallOfACandidate(t *testing.T) {
 				longest = max(longest, n.now-over)
 			}
 		}
-		t.Logf("%d nodes: agreed %.1f ms after the stall at the latest", nodes, float64(longest)/msec)
+		t.Logf("%d nodes: agreed %.1f ms after the stall at the latest", nodes, float64(longest)/float64(msec))
 		if longest > 40*msec { // an election timeout is at least 60 ms
 			t.Errorf("%d nodes: the slowest commit took %d ms after the stall, want at most 40", nodes, longest/msec)
 		}

@@ -1,0 +1,112 @@
+package views
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"tandem/shard"
+)
+
+// A slow disk alone must not cause an election.
+func TestNoElectionsWithoutFaults(t *testing.T) {
+	for _, sync := range []time.Duration{4 * time.Millisecond, 70 * time.Millisecond} {
+		t.Run(fmt.Sprint("syncs of up to ", sync), func(t *testing.T) {
+			n := newServiceNet(t, 3, 1)
+			n.disk = int64(sync)
+			n.same()
+			n.mustLead()
+			n.run(1*sec, nil)
+			before := n.elected
+
+			for i := range 20 {
+				n.propose(i%n.l.Nodes, i%n.l.Shards, flip)
+				n.run(250*msec, nil)
+			}
+			n.same()
+
+			if got := n.elected - before; got != 0 {
+				t.Errorf("got %d elections, want 0", got)
+			}
+		})
+	}
+}
+
+func TestPausedFollowerCausesNoElection(t *testing.T) {
+	n := newServiceNet(t, 3, 8)
+	lead := n.mustLead()
+	follower := n.nodes[(lead+1)%3]
+	n.run(200*msec, nil)
+	before := n.elected
+
+	for range 10 {
+		follower.paused = n.now + 300*msec
+		n.run(600*msec, nil)
+	}
+
+	if got := n.leader(); got != lead {
+		t.Errorf("got leader %d, want %d", got, lead)
+	}
+	if got := n.elected - before; got != 0 {
+		t.Errorf("got %d elections, want 0", got)
+	}
+}
+
+func TestServiceUnhealthyDiskLooksDead(t *testing.T) {
+	n := newServiceNet(t, 3, 6)
+	sick := n.mustLead()
+	n.propose(sick, 0, flip)
+	n.run(2*msec, nil) // a write is in progress
+
+	n.add(0, happening{node: sick, event: Event{Kind: DiskChanged, Unhealthy: true}})
+	anotherLeads := func() bool {
+		lead := n.leader()
+		return lead >= 0 && lead != sick && n.nodes[lead].state.Index > 0
+	}
+	if !n.run(200*msec, anotherLeads) {
+		t.Fatalf("got leader %d, want another node than %d", n.leader(), sick)
+	}
+	n.run(300*msec, nil)
+
+	n.add(0, happening{node: sick, event: Event{Kind: DiskChanged, Unhealthy: false}})
+	term := n.nodes[(sick+1)%3].service.Term
+	n.run(500*msec, nil)
+	n.same()
+	if got := n.nodes[sick].service.Term; got != term {
+		t.Errorf("after the disk recovered: got term %d, want the new leader's term %d", got, term)
+	}
+}
+
+// Election timeouts differ between nodes. Two nodes that campaign within one round of voting may split the remaining
+// votes, which doubles the time without a leader.
+func TestElectionTimeoutsAreStaggered(t *testing.T) {
+	const (
+		staggeredRanks = 4 // later ranks may share a timeout
+		maxTimeout     = 200 * time.Millisecond
+	)
+	minGap := time.Duration(DefaultTiming.Rank)
+
+	for _, nodes := range []int{3, 5, 9} {
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			c := Service{Layout: shard.Layout{Nodes: nodes, Shards: nodes}, Timing: DefaultTiming, lastLeader: 1}
+			for node := range nodes {
+				c.State.Members = append(c.State.Members, memberID(node, 1))
+			}
+
+			var previous time.Duration
+			for rank := range nodes - 1 {
+				c.Node = (c.lastLeader + 1 + rank) % nodes
+				timeout := time.Duration(electionTimeoutOf(c))
+
+				if timeout > maxTimeout {
+					t.Errorf("rank %d: got timeout %v, want at most %v", rank, timeout, maxTimeout)
+				}
+				isStaggered := rank > 0 && rank < staggeredRanks
+				if gap := timeout - previous; isStaggered && gap < minGap {
+					t.Errorf("rank %d campaigns %v after the previous one, want at least %v", rank, gap, minGap)
+				}
+				previous = timeout
+			}
+		})
+	}
+}
