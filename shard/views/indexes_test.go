@@ -18,7 +18,8 @@ func inSlots(names ...string) (fields index.Fields) {
 
 // withFields gives a state field indexes, after a free slot.
 func withFields(state State) State {
-	state.IndexedFields, state.IndexRevision = inSlots("", "attributes.org", "name"), 7
+	state.IndexedFields = inSlots("", "attributes.org", "name")
+	state.IndexRevision = 7
 	return state
 }
 
@@ -32,30 +33,45 @@ func TestFieldIndexEntriesApplyOnceAndInOrder(t *testing.T) {
 		want     index.Fields
 		revision uint64
 	}{
-		{"a create", FieldIndexEntry(0, org, true), inSlots(org), 1},
-		{"another field", FieldIndexEntry(1, "name", true), inSlots(org, "name"), 2},
-		{"a drop", FieldIndexEntry(2, org, false), inSlots("", "name"), 3},
-		{"a late copy of the create", FieldIndexEntry(0, org, true), inSlots("", "name"), 3},
-		{"a create that changes nothing", FieldIndexEntry(3, "name", true), inSlots("", "name"), 4},
-		{"a drop that changes nothing", FieldIndexEntry(4, org, false), inSlots("", "name"), 5},
-		{"a create that it has overtaken", FieldIndexEntry(4, org, true), inSlots("", "name"), 5},
-		{"a revision from the future", FieldIndexEntry(6, "name", false), inSlots("", "name"), 5},
-		{"a create in the free slot", FieldIndexEntry(5, "created", true), inSlots("created", "name"), 6},
-		{"the other kind of index", IndexEntry(6, shard.EmailIndex, true), inSlots("created", "name"), 7},
+		{name: "a create", entry: FieldIndexEntry(0, org, true), want: inSlots(org), revision: 1},
+		{name: "another field", entry: FieldIndexEntry(1, "name", true), want: inSlots(org, "name"), revision: 2},
+		{name: "a drop", entry: FieldIndexEntry(2, org, false), want: inSlots("", "name"), revision: 3},
+		{name: "a late copy of the create", entry: FieldIndexEntry(0, org, true), want: inSlots("", "name"),
+			revision: 3},
+		{name: "a create that changes nothing", entry: FieldIndexEntry(3, "name", true), want: inSlots("", "name"),
+			revision: 4},
+		{name: "a drop that changes nothing", entry: FieldIndexEntry(4, org, false), want: inSlots("", "name"),
+			revision: 5},
+		{name: "a create that it has overtaken", entry: FieldIndexEntry(4, org, true), want: inSlots("", "name"),
+			revision: 5},
+		{name: "a revision from the future", entry: FieldIndexEntry(6, "name", false), want: inSlots("", "name"),
+			revision: 5},
+		{name: "a create in the free slot", entry: FieldIndexEntry(5, "created", true),
+			want: inSlots("created", "name"), revision: 6},
+		{name: "the other kind of index", entry: IndexEntry(6, shard.EmailIndex, true),
+			want: inSlots("created", "name"), revision: 7},
 	} {
-		var err error
-		if state, err = nextState(EntryRules, state, step.entry); err != nil {
-			t.Fatalf("%s: %v", step.name, err)
+		state = after(t, state, step.entry)
+		if state.IndexedFields != step.want {
+			t.Fatalf("%s: got fields %q, want %q", step.name, state.IndexedFields, step.want)
 		}
-		if state.IndexedFields != step.want || state.IndexRevision != step.revision {
-			t.Fatalf("%s: got %q at revision %d, want %q at %d", step.name, state.IndexedFields, state.IndexRevision,
-				step.want, step.revision)
+		if state.IndexRevision != step.revision {
+			t.Fatalf("%s: got revision %d, want %d", step.name, state.IndexRevision, step.revision)
 		}
 	}
+}
 
-	for _, numbers := range [][]uint64{{7}, {7, 1}, {7, 2, 'a'}} {
-		if _, err := nextState(EntryRules, state, EncodeEntry(EntryFieldIndex, numbers...)); !errors.Is(err, ErrVersion) {
-			t.Errorf("the numbers %v: got %v, want ErrVersion", numbers, err)
+func TestMalformedFieldIndexEntriesAreRejected(t *testing.T) {
+	const revision, enable = 7, 1
+
+	for name, numbers := range map[string][]uint64{
+		"no action":         {revision},
+		"no name":           {revision, enable},
+		"an unknown action": {revision, enable + 1, 'a'},
+	} {
+		_, err := nextState(EntryRules, State{IndexRevision: revision}, EncodeEntry(EntryFieldIndex, numbers...))
+		if !errors.Is(err, ErrVersion) {
+			t.Errorf("%s: got %v, want ErrVersion", name, err)
 		}
 	}
 }
@@ -65,11 +81,7 @@ func TestANinthFieldIndexIsNotCreated(t *testing.T) {
 	var names []string
 	for i := range index.MaxFields + 1 {
 		names = append(names, fmt.Sprint("attributes.k", i))
-
-		var err error
-		if state, err = nextState(EntryRules, state, FieldIndexEntry(uint64(i), names[i], true)); err != nil {
-			t.Fatal(err)
-		}
+		state = after(t, state, FieldIndexEntry(uint64(i), names[i], true))
 	}
 
 	if want := inSlots(names[:index.MaxFields]...); state.IndexedFields != want {
@@ -99,15 +111,15 @@ func TestFirstFieldsAreEnabledOnce(t *testing.T) {
 	restart := func(version uint64) {
 		n.most = slices.Repeat([]uint64{version}, 3)
 		for i, at := range n.nodes {
-			n.kill(i)
-			n.start(i)
-			at.service.FirstIndexes, at.service.FirstFields = bothIndexes, []string{"attributes.org", "name"}
+			n.restart(i)
+			at.service.FirstIndexes = bothIndexes
+			at.service.FirstFields = []string{"attributes.org", "name"}
 			at.service.Timing.RaiseAfter = msec
 		}
 	}
 	check := func(when string, want index.Fields) {
 		t.Helper()
-		n.run(5000*msec, nil)
+		n.run(5*sec, nil)
 		n.same()
 		if got := EnabledIndexes(&n.nodes[1].state); got != index.Enable(bothIndexes, want) {
 			t.Fatalf("%s: got %v, want email, group and %q", when, got, want)

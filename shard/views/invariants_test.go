@@ -1,7 +1,7 @@
 package views
 
 import (
-	"strings"
+	"cmp"
 	"testing"
 
 	"tandem/shard"
@@ -30,68 +30,78 @@ func memberID(node int, store byte) uint64 { return shard.MemberID(node, [16]byt
 // error if want is empty.
 func TestCheckStep(t *testing.T) {
 	for _, c := range []struct {
+		name   string // if want is empty
 		want   string
 		tamper func(before, after *Service)
 	}{
-		{"", func(_, _ *Service) {}},
-		{"", func(b, _ *Service) { b.State = State{} }},
-		{"", func(_, a *Service) { a.State, _ = replaceMember(a.State, memberID(1, 2)) }},
-		{"", func(_, a *Service) { a.State.Views[1] = shard.View{Epoch: 4, Leader: 2, Backup: 1} }},
+		{name: "only the index advances", tamper: func(_, _ *Service) {}},
+		{name: "the first state", tamper: func(b, _ *Service) { b.State = State{} }},
+		{name: "a leader is replaced", tamper: func(_, a *Service) { a.State, _ = replaceMember(a.State, memberID(1, 2)) }},
+		{name: "the backup leads two epochs later",
+			tamper: func(_, a *Service) { a.State.Views[1] = shard.View{Epoch: 4, Leader: 2, Backup: 1} }},
 
-		{"has 2 views", func(_, a *Service) { a.State.Views = a.State.Views[:2] }},
-		{"2 members", func(_, a *Service) { a.State.Members = a.State.Members[:2] }},
-		{"2 starts", func(_, a *Service) { a.State.Starts = a.State.Starts[:2] }},
-		{"2 versions", func(_, a *Service) { a.State.Speaks = a.State.Speaks[:2] }},
-		{"must be nodes 0 and 1", func(_, a *Service) { a.State.Views[0].Backup = 2 }},
-		{"belongs to node 2", func(_, a *Service) { a.State.Members[1] = memberID(2, 3) }},
-		{"both as a member and as replaced", func(_, a *Service) { a.State.Members[2] = memberID(2, 1) }},
+		{want: "has 2 views", tamper: func(_, a *Service) { a.State.Views = a.State.Views[:2] }},
+		{want: "2 members", tamper: func(_, a *Service) { a.State.Members = a.State.Members[:2] }},
+		{want: "2 starts", tamper: func(_, a *Service) { a.State.Starts = a.State.Starts[:2] }},
+		{want: "2 versions", tamper: func(_, a *Service) { a.State.Speaks = a.State.Speaks[:2] }},
+		{want: "must be nodes 0 and 1", tamper: func(_, a *Service) { a.State.Views[0].Backup = 2 }},
+		{want: "belongs to node 2", tamper: func(_, a *Service) { a.State.Members[1] = memberID(2, 3) }},
+		{want: "both as a member and as replaced",
+			tamper: func(_, a *Service) { a.State.Members[2] = memberID(2, 1) }},
 
-		{"index of the cluster state decreased", func(_, a *Service) { a.State.Index = 9 }},
-		{"index stayed at 11", func(b, a *Service) {
+		{want: "index of the cluster state decreased", tamper: func(_, a *Service) { a.State.Index = 9 }},
+		{want: "index stayed at 11", tamper: func(b, a *Service) {
 			b.State.Index = 11
 			a.State.Speaks[0]++
 		}},
-		{"version decreased", func(_, a *Service) { a.State.Version-- }},
-		{"incarnation changed", func(_, a *Service) { a.State.Incarnation[0]++ }},
-		{"need a higher revision", func(_, a *Service) { a.State.IndexedFields = inSlots("name") }},
-		{"replaced stores changed", func(_, a *Service) { a.State.Replaced = nil }},
-		{"replaced stores changed", func(_, a *Service) { a.State.Replaced[0] = memberID(2, 9) }},
-		{"left without being recorded", func(_, a *Service) { a.State.Members[1] = memberID(1, 2) }},
-		{"decreased from 5 to 4", func(_, a *Service) { a.State.Starts[1].Number = 4 }},
-		{"must have a higher epoch", func(_, a *Service) { a.State.Views[1].InSync = true }},
-		{"must have a higher epoch", func(_, a *Service) { a.State.Views[1].Epoch = 1 }},
-		{"out-of-sync backup became leader", func(_, a *Service) {
+		{want: "version decreased", tamper: func(_, a *Service) { a.State.Version-- }},
+		{want: "incarnation changed", tamper: func(_, a *Service) { a.State.Incarnation[0]++ }},
+		{want: "need a higher revision", tamper: func(_, a *Service) { a.State.IndexedFields = inSlots("name") }},
+		{want: "replaced stores changed", tamper: func(_, a *Service) { a.State.Replaced = nil }},
+		{want: "replaced stores changed", tamper: func(_, a *Service) { a.State.Replaced[0] = memberID(2, 9) }},
+		{want: "left without being recorded", tamper: func(_, a *Service) { a.State.Members[1] = memberID(1, 2) }},
+		{want: "decreased from 5 to 4", tamper: func(_, a *Service) { a.State.Starts[1].Number = 4 }},
+		{want: "must have a higher epoch", tamper: func(_, a *Service) { a.State.Views[1].InSync = true }},
+		{want: "must have a higher epoch", tamper: func(_, a *Service) { a.State.Views[1].Epoch = 1 }},
+		{want: "out-of-sync backup became leader", tamper: func(_, a *Service) {
 			a.State.Views[1] = shard.View{Epoch: 3, Leader: 2, Backup: 1}
 		}},
 
-		{"term decreased", func(_, a *Service) { a.Term-- }},
-		{"after it had stopped", func(b, _ *Service) {
+		{want: "term decreased", tamper: func(_, a *Service) { a.Term-- }},
+		{want: "after it had stopped", tamper: func(b, _ *Service) {
 			b.State.Index = 11
 			b.Stopped = true
 		}},
-		{"after it had stopped", func(b, a *Service) {
+		{want: "after it had stopped", tamper: func(b, a *Service) {
 			b.Stopped = true
 			a.Stopped = true
 		}},
-		{"CatchingUp was set again", func(_, a *Service) { a.CatchingUp = true }},
-		{"start, number 3", func(_, a *Service) { a.Mine.Start.Number = 3 }},
-		{"still catching up", func(b, a *Service) {
+		{want: "CatchingUp was set again", tamper: func(_, a *Service) { a.CatchingUp = true }},
+		{want: "start, number 3", tamper: func(_, a *Service) { a.Mine.Start.Number = 3 }},
+		{want: "still catching up", tamper: func(b, a *Service) {
 			b.CatchingUp = true
 			a.CatchingUp = true
 		}},
-		{"published Raft index is 9", func(_, a *Service) { a.published = 9 }},
-		{"published Raft index is 12", func(_, a *Service) { a.published = 12 }},
-		{"the Save in flight covers", func(_, a *Service) { a.saving = 1 }},
-		{"from 4 to 3", func(_, a *Service) { a.snapshotIndex = 3 }},
-		{"from 4 to 13", func(_, a *Service) { a.snapshotIndex = 13 }},
+		{want: "published Raft index is 9", tamper: func(_, a *Service) { a.published = 9 }},
+		{want: "published Raft index is 12", tamper: func(_, a *Service) { a.published = 12 }},
+		{want: "the Save in flight covers", tamper: func(_, a *Service) { a.saving = 1 }},
+		{want: "from 4 to 3", tamper: func(_, a *Service) { a.snapshotIndex = 3 }},
+		{want: "from 4 to 13", tamper: func(_, a *Service) { a.snapshotIndex = 13 }},
 	} {
-		before, after := runningService(), runningService()
-		after.State.Index++
-		c.tamper(&before, &after)
+		t.Run(cmp.Or(c.name, c.want), func(t *testing.T) {
+			before, after := runningService(), runningService()
+			after.State.Index++
+			c.tamper(&before, &after)
 
-		err := CheckStep(&before, &after)
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("got %v, want %q", err, c.want)
-		}
+			err := CheckStep(&before, &after)
+			switch {
+			case err == nil && c.want != "":
+				t.Errorf("got no error, want one that contains %q", c.want)
+			case err != nil && c.want == "":
+				t.Errorf("got %v, want no error", err)
+			case err != nil:
+				wantText(t, err.Error(), c.want)
+			}
+		})
 	}
 }

@@ -9,8 +9,8 @@ import (
 func TestLossOnALaterNodeIsReadable(t *testing.T) {
 	snapshot := resizedState()
 
-	got, err := nextState(EntryRules, snapshot, LossEntry(0, snapshot.Views[0].Epoch, len(snapshot.Members)))
-	if err != nil || !reflect.DeepEqual(got, snapshot) {
-		t.Errorf("got the state %+v and the error %v, want no change", got, err)
+	got := after(t, snapshot, LossEntry(0, snapshot.Views[0].Epoch, len(snapshot.Members)))
+	if !reflect.DeepEqual(got, snapshot) {
+		t.Errorf("got %+v, want the state unchanged", got)
 	}
 }

@@ -249,11 +249,14 @@ func (n *serviceNet) carry(i int, e Effect) {
 		if was := n.states[e.State.Index]; was != "" && was != is {
 			n.t.Fatalf("node %d at index %d: got state\n%s, but another node had\n%s", i, e.State.Index, is, was)
 		}
-		if e.State.Members[i] != at.member || e.State.Index <= at.state.Index {
-			n.t.Fatalf("node %d (store %x) published state %d with members %x after state %d, want a newer state with the store as a member", i, at.member, e.State.Index, e.State.Members,
-				at.state.Index)
+		if got := e.State.Members[i]; got != at.member {
+			n.t.Fatalf("node %d published a state with member %x, want its own store %x", i, got, at.member)
 		}
-		n.states[e.State.Index], at.state = is, e.State
+		if e.State.Index <= at.state.Index {
+			n.t.Fatalf("node %d published index %d, want more than its last, %d", i, e.State.Index, at.state.Index)
+		}
+		n.states[e.State.Index] = is
+		at.state = e.State
 	case Elected:
 		n.elected++
 		if len(at.open) > 0 {
@@ -280,11 +283,21 @@ func (n *serviceNet) promised(i int, data []byte) {
 	if hard.GetTerm() > m.GetTerm() { // the message's term was superseded within the same disk write
 		return
 	}
-	if kind == raftpb.MsgVote && (hard.GetTerm() != m.GetTerm() || hard.GetVote() != at.member) ||
-		kind == raftpb.MsgVoteResp && !m.GetReject() && (hard.GetTerm() != m.GetTerm() || hard.GetVote() != m.GetTo()) ||
-		kind == raftpb.MsgApp && hard.GetTerm() != m.GetTerm() {
+
+	termSaved := hard.GetTerm() == m.GetTerm()
+	saved := true
+	switch {
+	case kind == raftpb.MsgVote:
+		saved = termSaved && hard.GetVote() == at.member
+	case kind == raftpb.MsgVoteResp && !m.GetReject():
+		saved = termSaved && hard.GetVote() == m.GetTo()
+	case kind == raftpb.MsgApp:
+		saved = termSaved
+	}
+	if !saved {
 		n.t.Fatalf("node %d sent %v before persisting it; persisted state: %v", i, m, hard)
 	}
+
 	if kind == raftpb.MsgAppResp && !m.GetReject() && m.GetIndex() > snapshot.GetMetadata().GetIndex() {
 		if at.disk[entryKey(m.GetIndex())] == nil {
 			n.t.Fatalf("node %d sent %v before persisting the entry", i, m)
@@ -327,7 +340,7 @@ func (n *serviceNet) leader() int {
 
 func (n *serviceNet) mustLead() int {
 	n.t.Helper()
-	if !n.run(2000*msec, func() bool { return n.leader() >= 0 && n.nodes[n.leader()].state.Index > 0 }) {
+	if !n.run(2*sec, func() bool { return n.leader() >= 0 && n.nodes[n.leader()].state.Index > 0 }) {
 		n.t.Fatal("no leader")
 	}
 	return n.leader()
@@ -336,7 +349,7 @@ func (n *serviceNet) mustLead() int {
 // propose makes node i propose a change to its latest view of shard s, until the outcome is known.
 func (n *serviceNet) propose(i, s int, change func(shard.View) shard.View) {
 	at := n.nodes[i]
-	if !n.run(1000*msec, func() bool { return at.state.Index > 0 }) {
+	if !n.run(1*sec, func() bool { return at.state.Index > 0 }) {
 		n.t.Fatalf("node %d has no state", i)
 	}
 	was := at.state.Views[s]
@@ -391,7 +404,7 @@ func (n *serviceNet) same() {
 		}
 		return first != ""
 	}
-	if !n.run(2000*msec, equal) {
+	if !n.run(2*sec, equal) {
 		for i, at := range n.nodes {
 			n.t.Logf("node %d: lead %x term %d state %v", i, at.service.Lead, at.service.Term, at.state)
 		}

@@ -3,10 +3,10 @@ package views
 import (
 	"testing"
 
-	"tandem/shard"
-
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"tandem/shard"
 )
 
 // newNetOfVersion returns a cluster that has activated a protocol version, and its Raft leader.
@@ -16,11 +16,9 @@ func newNetOfVersion(t *testing.T, nodes int, seed, version uint64) (*serviceNet
 	for range nodes {
 		n.most = append(n.most, version)
 	}
-	for i := range nodes {
-		n.kill(i)
-		n.start(i)
-	}
-	if !n.run(5000*msec, func() bool { return n.nodes[0].state.Version == version }) {
+	n.restartEach()
+
+	if !n.run(5*sec, func() bool { return n.nodes[0].state.Version == version }) {
 		t.Fatalf("got version %d, want %d", n.nodes[0].state.Version, version)
 	}
 	n.same()
@@ -31,12 +29,11 @@ func newNetOfVersion(t *testing.T, nodes int, seed, version uint64) (*serviceNet
 // A follower hears its leader and has a connection to it, but what it sends never arrives.
 func TestUnheardFollowerCatchesUp(t *testing.T) {
 	for seed := range uint64(12) {
-		n, lead := newNetOfVersion(t, 3+2*int(seed%2), seed, shard.ResizesSince)
+		n, lead := newNetOfVersion(t, threeOrFive(seed), seed, shard.ResizesSince)
 		follower := (lead + 1) % len(n.nodes)
 		n.cut = func(from, to int) bool { return from == follower && to == lead }
 		if seed%4 < 2 {
-			n.kill(follower)
-			n.start(follower)
+			n.restart(follower)
 		}
 
 		n.run(2*DefaultTiming.Stalled+500*msec, nil)
@@ -56,16 +53,19 @@ func TestUnheardFollowerCatchesUp(t *testing.T) {
 // Another leader would not help a node whose disk is unhealthy.
 func TestSuspendedFollowerCausesNoElection(t *testing.T) {
 	n, lead := newNetOfVersion(t, 3, 1, shard.ResizesSince)
-	follower, term := (lead+1)%3, n.nodes[lead].service.Term
+	follower := (lead + 1) % 3
+	term := n.nodes[lead].service.Term
 
 	n.add(0, happening{node: follower, event: Event{Kind: DiskChanged, Unhealthy: true}})
 	n.propose(lead, 0, flip)
 	n.run(5*DefaultTiming.Stalled, nil)
 	n.add(0, happening{node: follower, event: Event{Kind: DiskChanged}})
 
-	if !n.run(100*msec, n.agreed(0, 2)) || n.nodes[lead].service.Term != term {
-		t.Errorf("got term %d and the state %+v, want term %d and epoch 2", n.nodes[lead].service.Term,
-			n.nodes[follower].state, term)
+	if !n.run(100*msec, n.agreed(0, 2)) {
+		t.Errorf("got view %+v after the disk recovered, want epoch 2", n.nodes[follower].state.Views[0])
+	}
+	if got := n.nodes[lead].service.Term; got != term {
+		t.Errorf("got term %d, want %d", got, term)
 	}
 	if n.nodes[follower].service.Dropped[DropDisk] == 0 {
 		t.Error("the messages that the suspended node dropped were not counted")
@@ -96,8 +96,11 @@ func TestSilenceOutlastsPausesAndElections(t *testing.T) {
 
 		leader := &n.nodes[n.mustLead()].service
 		for node, presence := range presenceOf(leader, n.now) {
-			if (presence == Gone) != (node == dead) || responds(leader, node, n.now) == (node == dead) {
-				t.Errorf("%s: node %d has presence %d, want only node %d gone", name, node, presence, dead)
+			if got, want := presence == Gone, node == dead; got != want {
+				t.Errorf("%s: node %d: got gone = %t, want %t", name, node, got, want)
+			}
+			if got, want := responds(leader, node, n.now), node != dead; got != want {
+				t.Errorf("%s: node %d: got responds = %t, want %t", name, node, got, want)
 			}
 		}
 	}
@@ -111,7 +114,10 @@ func TestLongPauseIsNotSilence(t *testing.T) {
 	service, _ := Step(n.nodes[lead].service, &Event{Kind: Ticked, Now: now}, nil)
 
 	for node, presence := range presenceOf(&service, now) {
-		if presence != Present || !responds(&service, node, now) {
+		if !responds(&service, node, now) {
+			t.Errorf("node %d counts as silent, want it to respond", node)
+		}
+		if presence != Present {
 			t.Errorf("node %d has presence %d, want it present", node, presence)
 		}
 	}
@@ -122,7 +128,8 @@ func TestDropsAreCountedByReason(t *testing.T) {
 	lead := n.mustLead()
 	former := n.nodes[(lead+1)%3].member
 	n.replaceStore((lead + 1) % 3)
-	service, other := n.nodes[lead].service, n.nodes[(lead+2)%3].member
+	service := n.nodes[lead].service
+	other := n.nodes[(lead+2)%3].member
 
 	response := func(from, to uint64) []byte {
 		return marshal(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &from, To: &to, Term: &service.Term})

@@ -11,15 +11,12 @@ import (
 func TestPrivateKeysOutlastLateEntriesAndARecovery(t *testing.T) {
 	state := State{Index: 10}
 	apply := func(entry []byte) {
-		next, err := nextState(EntryRules, state, entry)
-		if err != nil {
-			t.Fatal(err)
-		}
-		state = next
+		state = after(t, state, entry)
 		state.Index++
 	}
 	apply(PrivateEntry(state.Private, "totp", true))
-	older, late := state, PrivateEntry(state.Private, "totp", false)
+	older := state
+	late := PrivateEntry(state.Private, "totp", false)
 	apply(PrivateEntry(state.Private, "clé", true))
 	apply(late)
 
@@ -28,8 +25,11 @@ func TestPrivateKeysOutlastLateEntriesAndARecovery(t *testing.T) {
 		Winners: make([]shard.Winner, 3), Epoch: 99})
 	snapshot, _, _, _ := decodeSaved(saved)
 	got, err := readState(snapshot.GetData(), SavedLayout(saved, 3))
+	if err != nil {
+		t.Fatal(err)
+	}
 	if want := (shard.Private{Revision: 99, Keys: []string{"clé", "totp"}}); !reflect.DeepEqual(got.Private, want) {
-		t.Fatalf("got %+v and the error %v, want %+v", got.Private, err, want)
+		t.Fatalf("got %+v, want %+v", got.Private, want)
 	}
 
 	numbers := stateNumbers(got)

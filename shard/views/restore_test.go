@@ -9,14 +9,16 @@ import (
 
 func TestRecoveredState(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 3}
-	a, b, c := shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{3})
-	successor := shard.MemberID(1, [16]byte{4})
+	a, b, c := memberID(0, 1), memberID(1, 2), memberID(2, 3)
+	successor := memberID(1, 4)
 
 	// Node 1 continues with a store that was replaced later, and node 2 has none.
 	early := initialState(l, Bootstrap{Members: []uint64{a, b, c}})
 	late := early
-	late.Index, late.Version = 50, InitialVersion+1
-	late.Members, late.Replaced = []uint64{a, successor, c}, []uint64{b}
+	late.Index = 50
+	late.Version = InitialVersion + 1
+	late.Members = []uint64{a, successor, c}
+	late.Replaced = []uint64{b}
 
 	const epoch = 1_800_000_000_000
 	entries := RecoveredEntries(l, Recovery{Known: []State{late, early}, Members: []uint64{a, b, 0},
@@ -32,17 +34,34 @@ func TestRecoveredState(t *testing.T) {
 
 	wantViews := []shard.View{{Epoch: epoch, Leader: 1, Backup: 0}, {Epoch: epoch, Leader: 1, Backup: 2},
 		{Epoch: epoch, Leader: 0, Backup: 2}}
-	if !slices.Equal(state.Views, wantViews) || state.Index != epoch || term != epoch {
-		t.Errorf("got views %v at index %d, term %d; want the winners as leaders, and the recovery epoch throughout", state.Views, state.Index, term)
+	if !slices.Equal(state.Views, wantViews) {
+		t.Errorf("got views %v, want %v", state.Views, wantViews)
 	}
-	if state.Incarnation != early.Incarnation || state.Version != late.Version {
-		t.Errorf("got incarnation %x and version %d, want the old incarnation and the latest version", state.Incarnation, state.Version)
+	if state.Index != epoch {
+		t.Errorf("got index %d, want the recovery epoch %d", state.Index, epoch)
 	}
-	if !slices.Equal(service.Conf.Voters, []uint64{a, b}) || !slices.Equal(state.Replaced, []uint64{c, successor, recoveryMark(state.Index)}) {
-		t.Errorf("got voters %x and replaced stores %x, want the two recovered stores as voters and the others replaced", service.Conf.Voters, state.Replaced)
+	if term != epoch {
+		t.Errorf("got term %d, want the recovery epoch %d", term, epoch)
 	}
-	if placeholder := state.Members[2]; placeholder == c || shard.NodeOf(placeholder) != 2 {
-		t.Errorf("node without a store: got member %x, want a new placeholder id of node 2", placeholder)
+	if state.Incarnation != early.Incarnation {
+		t.Errorf("got incarnation %x, want %x", state.Incarnation, early.Incarnation)
+	}
+	if state.Version != late.Version {
+		t.Errorf("got version %d, want %d", state.Version, late.Version)
+	}
+
+	if want := []uint64{a, b}; !slices.Equal(service.Conf.Voters, want) {
+		t.Errorf("got voters %x, want the recovered stores %x", service.Conf.Voters, want)
+	}
+	if want := []uint64{c, successor, recoveryMark(state.Index)}; !slices.Equal(state.Replaced, want) {
+		t.Errorf("got replaced stores %x, want %x", state.Replaced, want)
+	}
+	placeholder := state.Members[2]
+	if placeholder == c {
+		t.Errorf("node 2 kept the member %x, want a new placeholder", c)
+	}
+	if got := shard.NodeOf(placeholder); got != 2 {
+		t.Errorf("got a placeholder of node %d, want 2", got)
 	}
 }
 
@@ -50,32 +69,35 @@ func TestRecoveredState(t *testing.T) {
 // towards that majority.
 func TestRecoveredVotersAreTheirOwnMajority(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 3}
-	self := shard.MemberID(0, [16]byte{1})
+	self := memberID(0, 1)
 	entries := RecoveredEntries(l, Recovery{Members: []uint64{self, 0, 0}, Winners: make([]shard.Winner, 3), Epoch: 100})
 
-	c, err := Load(Process{Member: self, Start: Start{1, 1}, Most: InitialVersion, Rules: EntryRules}, l, DefaultTiming,
-		entries, 0)
+	mine := Process{Member: self, Start: Start{Number: 1, Nonce: 1}, Most: InitialVersion, Rules: EntryRules}
+	c, err := Load(mine, l, DefaultTiming, entries, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	now := int64(0)
-	for ; now < 1e9; now += raftTick {
+	for ; now < 1*sec; now += raftTick {
 		c, _ = Step(c, &Event{Kind: Ticked, Now: now}, nil)
 		if c.saving > 0 {
 			c, _ = Step(c, &Event{Kind: Saved, Now: now}, nil)
 		}
 	}
 
-	if c.Lead != self || !hasContact(c, now) {
-		t.Errorf("got leader %x and contact to a majority = %v, want the only voter and true", c.Lead, hasContact(c, now))
+	if c.Lead != self {
+		t.Errorf("got leader %x, want the only voter %x", c.Lead, self)
+	}
+	if !hasContact(c, now) {
+		t.Error("the only voter has no contact to a majority")
 	}
 }
 
 // Constraints precede the rest of an encoded state, so its index is not at the usual offset.
 func TestRecoveredLogBeginsAtTheStateWithConstraints(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 3}
-	members := []uint64{shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), 0}
+	members := []uint64{memberID(0, 1), memberID(1, 2), 0}
 	known := State{Constraints: shard.Constraints{Revision: 2,
 		List: []shard.Constraint{{Field: shard.EmailField, State: shard.Verified}}}}
 
@@ -87,8 +109,11 @@ func TestRecoveredLogBeginsAtTheStateWithConstraints(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if last, _ := c.Log.LastIndex(); last != epoch || c.State.Index != epoch {
-		t.Errorf("the log ends at index %d and the state has index %d, want %d for both", last, c.State.Index, epoch)
+	if last, _ := c.Log.LastIndex(); last != epoch {
+		t.Errorf("got a log that ends at index %d, want %d", last, epoch)
+	}
+	if c.State.Index != epoch {
+		t.Errorf("got a state with index %d, want %d", c.State.Index, epoch)
 	}
 }
 

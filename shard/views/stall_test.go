@@ -1,8 +1,10 @@
 package views
 
 import (
+	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -11,34 +13,51 @@ import (
 // A stall of all disks blocks the leader, and also the candidate that is storing its own vote. Whichever is heard first
 // after the stall, the cluster does not wait for another election timeout (rule R12).
 func TestServiceAfterAStallOfACandidate(t *testing.T) {
+	const limit = 40 * time.Millisecond // an election timeout is at least 60 ms
+
 	for _, nodes := range []int{3, 5} {
-		longest := int64(0)
-		for seed := range uint64(300) {
-			n := newServiceNet(t, nodes, seed)
-			n.disk = msec
-			n.same()
-			lead := n.mustLead()
-			n.run(n.chance.Int64N(20*msec), nil)
-			lasts := 80*msec + n.chance.Int64N(40*msec)
-			n.stalled = n.now + lasts
-			n.add(0, happening{node: lead, event: Event{Kind: DiskChanged, Unhealthy: true}})
-			n.add(lasts-n.chance.Int64N(10*msec), happening{node: lead, event: Event{Kind: DiskChanged}})
-			n.run(lasts-10*msec, nil)
-			i, s := n.chance.IntN(nodes), n.chance.IntN(n.l.Shards)
-			epoch := n.nodes[i].state.Views[s].Epoch + 1
-			n.propose(i, s, flip)
-			n.run(10*msec, nil)
-			if over := n.now; !n.run(1000*msec, n.agreed(s, epoch)) {
-				t.Fatalf("%d nodes, seed %d: the proposal was not committed", nodes, seed)
-			} else {
-				longest = max(longest, n.now-over)
+		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
+			var longest time.Duration
+			for seed := range uint64(300) {
+				longest = max(longest, commitAfterStall(t, nodes, seed))
 			}
-		}
-		t.Logf("%d nodes: agreed %.1f ms after the stall at the latest", nodes, float64(longest)/float64(msec))
-		if longest > 40*msec { // an election timeout is at least 60 ms
-			t.Errorf("%d nodes: the slowest commit took %d ms after the stall, want at most 40", nodes, longest/msec)
-		}
+
+			t.Logf("agreed %v after the stall at the latest", longest)
+			if longest > limit {
+				t.Errorf("the slowest commit took %v after the stall, want at most %v", longest, limit)
+			}
+		})
 	}
+}
+
+// commitAfterStall stalls all disks and proposes a view shortly before they recover. It returns how long after the
+// stall all nodes know that view.
+func commitAfterStall(t *testing.T, nodes int, seed uint64) time.Duration {
+	const shortly = 10 * msec
+
+	n := newServiceNet(t, nodes, seed)
+	n.disk = msec
+	n.same()
+	lead := n.mustLead()
+	n.run(n.chance.Int64N(20*msec), nil)
+
+	lasts := 80*msec + n.chance.Int64N(40*msec)
+	n.stalled = n.now + lasts
+	n.add(0, happening{node: lead, event: Event{Kind: DiskChanged, Unhealthy: true}})
+	n.add(lasts-n.chance.Int64N(shortly), happening{node: lead, event: Event{Kind: DiskChanged}})
+	n.run(lasts-shortly, nil)
+
+	i, s := n.chance.IntN(nodes), n.chance.IntN(n.l.Shards)
+	epoch := n.nodes[i].state.Views[s].Epoch + 1
+	n.propose(i, s, flip)
+	n.run(shortly, nil)
+
+	endedAt := n.now
+	if !n.run(1*sec, n.agreed(s, epoch)) {
+		t.Fatalf("seed %d: the proposal was not committed", seed)
+	}
+
+	return time.Duration(n.now - endedAt)
 }
 
 // A pre-vote from the leader shows that it no longer leads, however recent its last heartbeat (rule R12).
@@ -46,6 +65,7 @@ func TestPreVoteFromDeposedLeaderIsGranted(t *testing.T) {
 	n := newServiceNet(t, 3, 1)
 	n.same()
 	lead := n.mustLead()
+
 	for from, granted := range map[int]bool{lead: true, (lead + 1) % 3: false} {
 		at := n.nodes[(lead+2)%3]
 		end, _ := at.service.Log.LastIndex()
@@ -53,6 +73,7 @@ func TestPreVoteFromDeposedLeaderIsGranted(t *testing.T) {
 		data, _ := proto.Marshal(&raftpb.Message{Type: raftpb.MsgPreVote.Enum(), From: proto.Uint64(n.nodes[from].member),
 			To: proto.Uint64(at.member), Term: proto.Uint64(at.service.Term + 1), Index: proto.Uint64(end),
 			LogTerm: proto.Uint64(last)})
+
 		service, out := Step(at.service, &Event{Kind: MessageReceived, Now: n.now, Data: data}, nil)
 		at.service = service
 		if got := slices.ContainsFunc(out, func(e Effect) bool { return e.Kind == SendMessage }); got != granted {
@@ -68,6 +89,7 @@ func TestServiceLeaderThatHearsNobody(t *testing.T) {
 		n.same()
 		lead := n.mustLead()
 		epoch := n.nodes[lead].state.Views[0].Epoch + 1
+
 		n.cut = func(_, to int) bool { return to == lead }
 		n.run(80*msec, nil)
 		n.propose(lead, 0, flip)
@@ -75,12 +97,14 @@ func TestServiceLeaderThatHearsNobody(t *testing.T) {
 		if !n.run(100*msec, n.replaced(lead)) {
 			t.Fatalf("seed %d: no new leader 180 ms after the old one received its last message", seed)
 		}
-		n.run(1000*msec, nil)
+
+		n.run(1*sec, nil)
 		if other.state.Views[0].Epoch >= epoch {
 			t.Fatalf("seed %d: the proposal was committed although node %d, which made it, cannot learn that", seed, lead)
 		}
+
 		n.cut = nil
-		if !n.run(1000*msec, n.agreed(0, epoch)) {
+		if !n.run(1*sec, n.agreed(0, epoch)) {
 			t.Fatalf("seed %d: the proposal was not committed after the partition healed", seed)
 		}
 	}
@@ -93,6 +117,7 @@ func TestUnreachableLeaderIsReplaced(t *testing.T) {
 		n := newServiceNet(t, 3, seed)
 		n.same()
 		lead := n.mustLead()
+
 		n.cut = func(_, to int) bool { return to == lead }
 		for i, node := range n.nodes {
 			if i != lead {
@@ -114,8 +139,10 @@ func TestServiceSplitVotes(t *testing.T) {
 		lead := n.mustLead()
 		n.kill(lead)
 		n.run(5*msec, nil) // deliver the messages that the leader had already sent
+
 		for _, node := range n.nodes {
-			node.service.leaderHeardAt, node.service.nextCampaign = n.now-100*msec, 0
+			node.service.leaderHeardAt = n.now - 100*msec
+			node.service.nextCampaign = 0
 		}
 		if !n.run(40*msec, n.replaced(lead)) {
 			t.Fatalf("seed %d: no other leader after 40 ms", seed)
@@ -130,7 +157,7 @@ func TestServiceLeaderThatStepsDownStandsAgain(t *testing.T) {
 	leader := n.nodes[n.mustLead()]
 
 	n.cut = func(_, _ int) bool { return true }
-	if !n.run(1000*msec, func() bool { return leader.service.Lead == 0 }) {
+	if !n.run(1*sec, func() bool { return leader.service.Lead == 0 }) {
 		t.Fatal("the leader did not step down without a quorum")
 	}
 
@@ -140,7 +167,8 @@ func TestServiceLeaderThatStepsDownStandsAgain(t *testing.T) {
 	}
 }
 
-// Under sustained load, a silence within the patience costs no election, but a dead leader is still replaced (rule R30).
+// Under sustained load, a silence within the patience costs no election, but a dead leader is still replaced
+// (rule R30).
 func TestRaftKeepsItsLeaderUnderLoad(t *testing.T) {
 	n := newServiceNet(t, 3, 1)
 	n.same()
@@ -158,7 +186,7 @@ func TestRaftKeepsItsLeaderUnderLoad(t *testing.T) {
 
 	n.cut = nil
 	n.kill(lead)
-	if !n.run(1000*msec, n.replaced(lead)) {
+	if !n.run(1*sec, n.replaced(lead)) {
 		t.Error("no other leader a second after the leader was killed")
 	}
 }

@@ -75,7 +75,8 @@ func withWitness(state State) State {
 }
 
 func withIndexes(state State) State {
-	state.Indexes, state.IndexRevision = shard.IndexBit(shard.GroupIndex), 7
+	state.Indexes = shard.IndexBit(shard.GroupIndex)
+	state.IndexRevision = 7
 	return state
 }
 

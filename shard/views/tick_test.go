@@ -2,6 +2,7 @@ package views
 
 import (
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -9,22 +10,23 @@ import (
 
 // A service that leads or hears from its leader is ticked once per heartbeat, and otherwise twice as often.
 func TestTickInterval(t *testing.T) {
-	for name, c := range map[string]struct {
-		lead        uint64
-		heard       int64
-		catching    bool
-		unhealthy   bool
-		now, expect int64
+	const lead, heardAt = 7, 1 * sec // heardAt is a multiple of both intervals
+
+	for _, c := range []struct {
+		name    string
+		service Service
+		silence int64 // since heardAt
+		want    int64
 	}{
-		"the leader is heard":      {lead: 7, heard: 1000 * msec, now: 1003 * msec, expect: 17 * msec},
-		"a heartbeat is late":      {lead: 7, heard: 1000 * msec, now: 1031 * msec, expect: 9 * msec},
-		"there is no leader":       {heard: 1000 * msec, now: 1003 * msec, expect: 7 * msec},
-		"the start is not decided": {lead: 7, heard: 1000 * msec, catching: true, now: 1003 * msec, expect: 7 * msec},
-		"the disk is slow":         {lead: 7, heard: 1000 * msec, unhealthy: true, now: 1003 * msec, expect: 7 * msec},
+		{name: "the leader is heard", service: Service{Lead: lead}, silence: 3 * msec, want: 17 * msec},
+		{name: "a heartbeat is late", service: Service{Lead: lead}, silence: 31 * msec, want: 9 * msec},
+		{name: "there is no leader", silence: 3 * msec, want: 7 * msec},
+		{name: "the start is not decided", service: Service{Lead: lead, CatchingUp: true}, silence: 3 * msec, want: 7 * msec},
+		{name: "the disk is slow", service: Service{Lead: lead, Unhealthy: true}, silence: 3 * msec, want: 7 * msec},
 	} {
-		s := Service{Lead: c.lead, leaderHeardAt: c.heard, CatchingUp: c.catching, Unhealthy: c.unhealthy}
-		if got := TickAfter(&s, c.now); got != c.expect {
-			t.Errorf("%s: got the wrong interval, %d ns", name, got)
+		c.service.leaderHeardAt = heardAt
+		if got := TickAfter(&c.service, heardAt+c.silence); got != c.want {
+			t.Errorf("%s: got the next tick after %v, want %v", c.name, time.Duration(got), time.Duration(c.want))
 		}
 	}
 }
@@ -32,12 +34,21 @@ func TestTickInterval(t *testing.T) {
 // A leader sends heartbeats at the same rate however often it gets a Ticked event. The rate matters because Raft uses
 // the same clock to decide when a leader without a quorum must step down.
 func TestHeartbeatRateIsIndependentOfTicks(t *testing.T) {
+	const (
+		interval  = 20 * msec // between heartbeats
+		intervals = 6
+		followers = 2
+	)
+
 	for _, beat := range []int64{5 * msec, 10 * msec, 20 * msec} {
 		n := newServiceNet(t, 3, 31)
 		leader := n.nodes[n.mustLead()]
 		var out []Effect
-		service, from, heartbeats := leader.service, n.now-n.now%(20*msec)+20*msec, 0
-		for now := from; now < from+120*msec; now += beat {
+		service := leader.service
+		from := n.now - n.now%interval + interval
+
+		heartbeats := 0
+		for now := from; now < from+intervals*interval; now += beat {
 			service, out = Step(service, &Event{Kind: Ticked, Now: now}, nil)
 			for _, fx := range out {
 				m := &raftpb.Message{}
@@ -49,8 +60,9 @@ func TestHeartbeatRateIsIndependentOfTicks(t *testing.T) {
 				}
 			}
 		}
-		if heartbeats != 2*6 {
-			t.Errorf("ticked every %d ms: got %d heartbeats to two followers in 120 ms, want 12", beat/msec, heartbeats)
+
+		if want := followers * intervals; heartbeats != want {
+			t.Errorf("ticked every %d ms: got %d heartbeats in all, want %d", beat/msec, heartbeats, want)
 		}
 	}
 }
@@ -60,8 +72,10 @@ func TestHeartbeatRateIsIndependentOfTicks(t *testing.T) {
 func TestLeaderSendsHeartbeatsWhenItsDiskRecovers(t *testing.T) {
 	n := newServiceNet(t, 3, 33)
 	leader := n.nodes[n.mustLead()]
+
 	service, _ := Step(leader.service, &Event{Kind: DiskChanged, Unhealthy: true, Now: n.now}, nil)
 	_, out := Step(service, &Event{Kind: DiskChanged, Now: n.now + 100*msec}, nil)
+
 	heartbeats := 0
 	for _, fx := range out {
 		m := &raftpb.Message{}
@@ -72,6 +86,7 @@ func TestLeaderSendsHeartbeatsWhenItsDiskRecovers(t *testing.T) {
 			heartbeats++
 		}
 	}
+
 	if heartbeats != 2 {
 		t.Errorf("got %d valid heartbeats, want 2; effects: %+v", heartbeats, out)
 	}

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/shard"
-
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"tandem/shard"
 )
 
 // changeTopology commits a topology that change derives from the current one, and starts a node that it adds. Nothing
@@ -26,7 +26,8 @@ func (n *serviceNet) changeTopology(change func(State) shard.Topology) {
 	n.add(0, happening{node: lead, event: Event{Kind: ProposalAsked, Entry: TopologyEntry(&next)}})
 
 	if joiner := len(n.nodes); len(next.Slots) > joiner {
-		n.nodes, n.most = append(n.nodes, &serviceNode{}), append(n.most, n.most[0])
+		n.nodes = append(n.nodes, &serviceNode{})
+		n.most = append(n.most, n.most[0])
 		n.wipe(joiner)
 		n.start(joiner)
 		for range 5 {
@@ -106,14 +107,16 @@ func TestVotesAreNotSwappedBeforeVersion5(t *testing.T) {
 }
 
 func TestRunningLeaverIsAMemberWithoutAVote(t *testing.T) {
+	const joiner = 3
+
 	for seed := range uint64(4) {
 		n, lead := newNetOfVersion(t, 3, seed, shard.SafeRepairSince)
 		leaver := (lead + int(seed%2)) % 3
+		joinerDies := seed >= 2
 		n.beginReplace(leaver)
 		n.wantNonVoters(leaver)
 
-		n.kill(leaver)
-		n.start(leaver)
+		n.restart(leaver)
 		n.propose(leaver, 1, flip)
 		if !n.run(500*msec, n.agreed(1, 2)) {
 			t.Fatalf("seed %d: the restarted leaver's proposal was not decided", seed)
@@ -124,16 +127,21 @@ func TestRunningLeaverIsAMemberWithoutAVote(t *testing.T) {
 		n.replaceStore(leaver)
 		n.wantNonVoters(leaver)
 
-		if seed >= 2 {
-			n.kill(3)
+		if joinerDies {
+			n.kill(joiner)
 			n.run(300*msec, nil)
 		}
 		n.cancel()
-		if seed >= 2 {
+		if joinerDies {
 			n.run(DefaultTiming.Gone, nil)
 		}
-		if conf := n.nodes[leaver].service.Conf; len(conf.Voters) != 3 || slices.Contains(conf.Voters, n.nodes[3].member) {
-			t.Errorf("seed %d: got %v after the cancellation, want the three original nodes as voters", seed, conf)
+
+		voters := n.nodes[leaver].service.Conf.Voters
+		if len(voters) != 3 {
+			t.Errorf("seed %d: got voters %x after the cancellation, want 3", seed, voters)
+		}
+		if slices.Contains(voters, n.nodes[joiner].member) {
+			t.Errorf("seed %d: got voters %x after the cancellation, want the new node not among them", seed, voters)
 		}
 	}
 }
@@ -157,13 +165,21 @@ func TestDrainedNodeLosesItsVoteWhenItIsGone(t *testing.T) {
 
 func TestSnapshotDuringASwap(t *testing.T) {
 	for _, c := range []struct {
-		next uint64
+		name string
+		next uint64 // the store that becomes a learner
 		want bool
-	}{{2, true}, {1, false}, {4, false}, {5, false}, {0, false}} {
-		conf := &raftpb.ConfState{Voters: []uint64{1, 3, 4}, VotersOutgoing: []uint64{1, 2, 3}, LearnersNext: []uint64{c.next}}
+	}{
+		{name: "the voter that leaves", next: 2, want: true},
+		{name: "a voter that stays", next: 1},
+		{name: "the voter that joins", next: 4},
+		{name: "a store that never voted", next: 5},
+		{name: "no store", next: 0},
+	} {
+		conf := &raftpb.ConfState{Voters: []uint64{1, 3, 4}, VotersOutgoing: []uint64{1, 2, 3},
+			LearnersNext: []uint64{c.next}}
 		meta := &raftpb.SnapshotMetadata{Index: proto.Uint64(9), Term: proto.Uint64(2), ConfState: conf}
 		if got := validSnapshot(meta, 2); got != c.want {
-			t.Errorf("%v: got valid %v, want %v", conf, got, c.want)
+			t.Errorf("%s: got valid %v, want %v", c.name, got, c.want)
 		}
 	}
 }
@@ -175,7 +191,7 @@ func TestContactNeedsBothMajoritiesOfAJointConfiguration(t *testing.T) {
 	c.Conf = &raftpb.ConfState{Voters: []uint64{member(0), member(1), member(2)},
 		VotersOutgoing: []uint64{member(0), member(2), member(3)}}
 
-	later := n.now + 1000*msec
+	later := n.now + 1*sec
 	c.lastContact[(lead+1)%5] = later
 	if hasContact(c, later) {
 		t.Error("the leader has contact without the outgoing majority")
@@ -194,14 +210,14 @@ func TestJointConfigurationEndsAfterAFailedTransfer(t *testing.T) {
 	n.kill(dead)
 	n.wipe(wiped)
 	n.start(wiped)
-	n.run(1000*msec, nil)
+	n.run(1*sec, nil)
 	n.hello(wiped)
 
-	if !n.run(5000*msec, func() bool { return len(c.Conf.Learners) > 0 }) {
+	if !n.run(5*sec, func() bool { return len(c.Conf.Learners) > 0 }) {
 		t.Fatal("the new store did not become a learner")
 	}
 	proposed := c.nextConfChange
-	n.run(5000*msec, func() bool { return c.nextConfChange > proposed })
+	n.run(5*sec, func() bool { return c.nextConfChange > proposed })
 	c.Raft.TransferLeader(c.State.Members[dead])
 	n.kill(wiped) // its start would be another entry, after which Raft tries again
 
