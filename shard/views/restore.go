@@ -45,8 +45,8 @@ func haltError(effects []Effect) error {
 }
 
 // SavedLayout returns the layout with which to load the saved state of a stopped store. It reads the number of nodes
-// from that state, because a node that joined later has it nowhere else. If the saved state is empty or corrupt, Nodes
-// is 0.
+// from that state, because a node that joined later has it nowhere else. Nodes is 0 if the state is empty, and
+// meaningless if it is corrupt, which Load then reports.
 func SavedLayout(saved []SavedEntry, shards int) shard.Layout {
 	l := shard.Layout{Shards: shards}
 

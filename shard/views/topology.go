@@ -204,8 +204,13 @@ func readTopology(numbers []uint64, shards int) (t shard.Topology, err error) {
 		}
 	}
 
-	if !isExact(r) || slices.Min(named) < 0 || slices.Max(named) >= len(t.Slots) {
+	if !isExact(r) {
 		return t, malformed
+	}
+	for _, node := range named {
+		if node < 0 || node >= len(t.Slots) {
+			return t, malformed
+		}
 	}
 
 	return t, nil
