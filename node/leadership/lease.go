@@ -60,9 +60,13 @@ func RunLeases(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers 
 			inputs = appendForAll(inputs, sessions, lease.Event{Kind: command})
 		case elected := <-peers.Views.Elected:
 			inputs = appendForAll(inputs, sessions, electionEvent(elected))
-		case l.cluster = <-peers.Views.States[bus.ForLeases]:
-			// Assign moves shards between sessions, which must then learn the same views before any other event.
+		case cluster := <-peers.Views.States[bus.ForLeases]:
+			l.cluster = cluster
+
+			// The protocol version decides which extra sessions Assign opens, and Assign reads it from the node's own.
 			sessions[node.Self].Version = l.cluster.Version
+
+			// Assign moves shards between sessions, which must then learn the same views before any other event.
 			lease.Assign(sessions, node.Self, l.cluster.Views, &l.cluster.Topology, host.Clock())
 			inputs = appendForAll(inputs, sessions, viewsEvent(&l.cluster))
 		case reply := <-loop.Inspect:
@@ -131,11 +135,11 @@ func stepSession(l *leaseState, loops *bus.Replicas, in *bus.LeaseEvent, out []l
 	e := &in.Event
 	e.Now = host.Clock()
 	l.backlogSince = shard.Since(l.backlogSince, slices.ContainsFunc(loops.Loops, hasLeaseBacklog), e.Now)
-	e.Held = l.backlogSince
+	e.BacklogSince = l.backlogSince
 	if e.Kind == lease.ViewsLearnt {
 		e.Store = l.cluster.Members[in.Peer]
 	}
-	lease.Describe(l.sessions, in.Peer, e)
+	lease.CompleteEvent(l.sessions, in.Peer, e)
 
 	session := l.sessions[in.Peer]
 	*session, out = lease.Step(*session, e, out)
@@ -153,8 +157,9 @@ func hasLeaseBacklog(loop *bus.ReplicaLoop) bool { return len(loop.Leases) > 0 }
 
 func isProbe(fx lease.Effect) bool { return fx.Kind == lease.Probe }
 
-// publishSlack tells the links how much to extend their timeouts for a session's peer. They may be reading the
-// published array, so a change goes into a copy.
+// publishSlack tells the links a session's slack: how much to extend the timeouts for that one peer, because its pings
+// are slow, whether briefly or under sustained load (rule R30). The links may be reading the published array, so a
+// change goes into a copy.
 func publishSlack(loop *bus.LeaseLoop, session *lease.Session) {
 	slack := time.Duration(session.Slack)
 	if published := loop.Slack.Load(); published[session.Peer] != slack {
@@ -164,7 +169,9 @@ func publishSlack(loop *bus.LeaseLoop, session *lease.Session) {
 	}
 }
 
-// publishPatience tells the other loops how much later than usual any node's messages may be because of load.
+// publishPatience tells the other loops the node's patience: the part of the slack that only sustained load causes, in
+// the session where it is longest. Unlike slack, it applies to all peers, even those without a session, and brief
+// delays leave it at 0.
 func publishPatience(loop *bus.LeaseLoop, sessions lease.Sessions) {
 	if patience := time.Duration(lease.Patience(sessions)); patience != *loop.Patience.Load() {
 		loop.Patience.Store(new(patience))

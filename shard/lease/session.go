@@ -34,10 +34,10 @@ type Session struct {
 	Stopped bool // this process has sent its final ping (its goodbye) and grants no more leases
 
 	// This node's health.
-	Disk       shard.DiskState
-	Unreadable int64 // time at which file reads became too slow; 0 while they are fast enough
-	Held       int64 // time at which a replica loop became blocked; 0 while none is blocked
-	Isolated   bool  // no neighbour responds, so the fault is probably this node's (rule R3)
+	Disk         shard.DiskState
+	Unreadable   int64 // time at which file reads became too slow; 0 while they are fast enough
+	BacklogSince int64 // since when a replica loop has unread lease events; 0 if none has
+	Isolated     bool  // no neighbour responds, so the fault is probably this node's (rule R3)
 
 	// Suspended is set while this node's disk is slow or a replica loop hangs (rules R12, R26).
 	Suspended           bool

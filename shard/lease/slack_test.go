@@ -46,7 +46,7 @@ func TestAReturningPeerGetsThePatienceOfThePresentOnes(t *testing.T) {
 		other.Peer, other.PeerPresent = 2, present
 
 		pong := Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Now: 1001 * ms}
-		Describe(Sessions{nil, &returning, &other}, 1, &pong)
+		CompleteEvent(Sessions{nil, &returning, &other}, 1, &pong)
 		if p, _ := Step(returning, &pong, nil); p.Slack != want {
 			t.Errorf("the other peer is present: %v: got a slack of %d ms, want %d", present, p.Slack/ms, want/ms)
 		}

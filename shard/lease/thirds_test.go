@@ -39,7 +39,7 @@ func TestNewLeaderAsksItsWitnessAtOnce(t *testing.T) {
 	for proposed, want := range map[shard.View]int{won: 1, {}: 0} { // without a proposal, it may have restarted
 		sessions[2].Shares[0].Proposed = proposed
 		e := Event{Kind: ViewsLearnt, Views: []shard.View{won}}
-		if Describe(sessions, 1, &e); len(e.Witnessed) != want {
+		if CompleteEvent(sessions, 1, &e); len(e.Witnessed) != want {
 			t.Errorf("after proposing %+v: got the claims %v, want %d", proposed, e.Witnessed, want)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 
 // A backup or a learner receives the log on a stream, which the leader opens (rule R15):
 //
-//  1. The leader asks where this replica's log ends (onPositionRequest). That ends the previous stream.
+//  1. The leader sends a position request, which asks where this replica's log ends (onPositionRequest).
 //  2. The replica responds once its disk is idle (reportPosition). The new stream is then Backing.Upstream.
 //  3. If that position is in the leader's log, the leader sends the entries after it (receiveEntries), and its applied
 //     LSN (receiveApplied). Otherwise it first sends a snapshot (onSnapshotEvent).
@@ -20,54 +20,54 @@ func fromLeader(r *State, e *Event) bool {
 	return e.Caller == r.Backing.Upstream && e.Epoch >= r.Backing.UpstreamEpoch && r.View.Leader != r.Self
 }
 
-// onPositionRequest handles a leader's question of where the backup's log ends. The question opens a new stream, so the
-// backup ignores the previous stream from then on (rule R15). reportPosition sends the response.
+// onPositionRequest accepts, defers or ignores a position request. The request opens a new stream, so a backup that
+// accepts it ignores the previous stream from then on (rule R15). reportPosition sends the response.
 func onPositionRequest(r *State, e *Event) {
-	inquiry := &r.Inquiry
-	if e.Epoch >= inquiry.Newest.Epoch {
-		inquiry.RepeatedAt = e.Now
+	requests := &r.PositionRequests
+	if e.Epoch >= requests.Newest.Epoch {
+		requests.ArrivedAt = e.Now // even a duplicate shows that the leader still wants a response
 	}
 
-	question := Question{Epoch: e.Epoch, Stream: e.Stream}
-	if !isLater(question, inquiry.Newest) { // a duplicate, or an older connection has delivered it late
+	request := PositionRequest{Epoch: e.Epoch, Stream: e.Stream}
+	if !isNewer(request, requests.Newest) { // a duplicate, or an older connection has delivered it late
 		return
 	}
-	inquiry.Newest = question
+	requests.Newest = request
 
 	awaitsView := !r.Known || e.Epoch > r.View.Epoch
 	awaitsRole := e.Epoch == r.View.Epoch && !HasRole(r) && !isWitness(r) // it may yet become the learner
 	switch {
-	case awaitsView || awaitsRole: // resumeInquiry takes the request up again
-		inquiry.Later = e.Caller
-		inquiry.LaterEpoch = e.Epoch
+	case awaitsView || awaitsRole: // resumePositionRequest takes the request up again
+		requests.Deferred = e.Caller
+		requests.DeferredEpoch = e.Epoch
 	case e.Epoch < r.View.Epoch || r.View.Leader == r.Self:
 		// Ignore the request: the sender's view is out of date, and it will learn the new view through Raft.
 	default:
-		r.Backing.Asked = e.Caller
+		r.Backing.PositionOwedTo = e.Caller
 		r.Backing.Upstream = nil
 	}
 }
 
-// isLater reports whether the position request a was sent after b.
-func isLater(a, b Question) bool {
+// isNewer reports whether the position request a was sent after b.
+func isNewer(a, b PositionRequest) bool {
 	return a.Epoch > b.Epoch || (a.Epoch == b.Epoch && a.Stream > b.Stream)
 }
 
-// resumeInquiry accepts or drops a deferred position request, after a change of view. A replica without a role keeps
-// a request of the new epoch waiting, because it may still become the learner in that epoch.
-func resumeInquiry(r *State) {
-	inquiry := &r.Inquiry
-	outdated := inquiry.LaterEpoch < r.View.Epoch
-	due := inquiry.LaterEpoch == r.View.Epoch && (HasRole(r) || isWitness(r))
+// resumePositionRequest accepts or drops a deferred position request, after a change of view. A replica without a
+// role keeps a request of the new epoch waiting, because it may still become the learner in that epoch.
+func resumePositionRequest(r *State) {
+	requests := &r.PositionRequests
+	outdated := requests.DeferredEpoch < r.View.Epoch
+	due := requests.DeferredEpoch == r.View.Epoch && (HasRole(r) || isWitness(r))
 	if !outdated && !due {
 		return
 	}
 
 	if due && r.View.Leader != r.Self {
-		r.Backing.Asked = inquiry.Later
+		r.Backing.PositionOwedTo = requests.Deferred
 	}
-	inquiry.Later = nil
-	inquiry.LaterEpoch = 0
+	requests.Deferred = nil
+	requests.DeferredEpoch = 0
 }
 
 // reportPosition tells the leader where the backup's log ends, and makes the stream of the request the current one. It
@@ -79,17 +79,18 @@ func reportPosition(r *State, out []Effect) []Effect {
 	}
 
 	b := &r.Backing
-	b.Upstream = b.Asked
+	b.Upstream = b.PositionOwedTo
 	b.UpstreamEpoch = r.View.Epoch
 	b.Receiving = NothingYet
-	b.Asked = nil
+	b.PositionOwedTo = nil
 
 	return append(out, Effect{Kind: SendPosition, Caller: b.Upstream, Epoch: r.View.Epoch, LSN: r.Log.Applied,
 		LastEpoch: shard.EpochAt(r.Log.History, r.Log.Applied)})
 }
 
-// reportCopy tells the leader where the log of a learner ends that is also the witness. Both roles share the witness's
-// stream, on which the leader repeats its question until it has this response (rule R96).
+// reportCopy responds to a position request on a node that is both the witness and the learner (rule R96). The two
+// roles share one stream, so the request has two responses: serveSuffix says where the witness's suffix ends, and this
+// function where the learner's log ends. It need not remember the request, because the leader repeats it.
 func reportCopy(r *State, e *Event, out []Effect) []Effect {
 	hasBothRoles := isWitness(r) && r.Standing == Learning
 	hasPosition := isDiskIdle(&r.Log) && !ReceivesSnapshot(r) && r.Damage.Reason == ""
@@ -101,7 +102,7 @@ func reportCopy(r *State, e *Event, out []Effect) []Effect {
 		LastEpoch: shard.EpochAt(r.Log.History, r.Log.Applied), OfCopy: true})
 }
 
-// receiveEntries submits the leader's entries to the disk. It skips those that the log already has, and rejects those
+// receiveEntries submits the leader's entries to the disk. It skips those that the log already has, and refuses those
 // after a gap (invariant I2). The ack follows when the disk has synced them (invariant I1).
 func receiveEntries(r *State, e *Event, out []Effect) []Effect {
 	if !acceptsLog(r, e) {

@@ -104,8 +104,8 @@ func setsField(c *shard.Change, field uint8) bool {
 	return setsWholeUser(c) || (c.Op == shard.Update && c.Fields&field != 0)
 }
 
-// baseOf returns the attributes to which a change applies its patch, if it has one.
-func baseOf(c *shard.Change, current string) string {
+// baseAttributes returns the attributes to which a change applies its patch, if it has one.
+func baseAttributes(c *shard.Change, current string) string {
 	if setsWholeUser(c) {
 		return c.Attributes
 	}
@@ -113,8 +113,8 @@ func baseOf(c *shard.Change, current string) string {
 	return current
 }
 
-// patchOf returns the merge patch of an update, or "" if the change has none.
-func patchOf(c *shard.Change) string {
+// mergePatch returns the merge patch of an update, or "" if the change has none.
+func mergePatch(c *shard.Change) string {
 	if c.Op == shard.Update && c.Fields&shard.HasAttributes != 0 {
 		return c.Attributes
 	}

@@ -6,28 +6,29 @@ import "tandem/shard"
 const (
 	ignored EventKind = iota + 128 // well above the node's kinds
 
-	userUnread      // a request whose user must first be read from a file (rule R26)
-	requestDiverted // a request that is rejected, or relayed to the leader
+	fileReadNeeded  // a request whose user must first be read from a file (rule R26)
+	requestDiverted // a request that is refused, or relayed to the leader
 	writeRetried    // a WriteAsked whose request id is in the window (rule R18)
 	reserveAsked    // a WriteAsked for a reservation (rule R68)
 	fenceAsked      // a WriteAsked that voids a token (rule R69)
 
 	learnerResponded // leader: any event of the stream to the learner
-	witnessResponded // leader: any event of the stream to the witness, except suffixToAdopt
-	suffixToAdopt    // leader: a SuffixCame with writes that its own log lacks (rule R94)
-	suffixFetched    // backup: a SuffixCame with which it may take over (rule R47)
+	witnessResponded // leader: any event of the stream to the witness, except leaderGotSuffix
+	leaderGotSuffix  // leader: a SuffixCame with writes that its own log lacks (rule R94)
+	backupGotSuffix  // backup: a SuffixCame with which it may take over (rule R47)
 
 	servingQueried // leader: a SendServingQuery, which arrives in the frame of a fetch (rule R38)
 )
 
 // classify returns the kind by which Step chooses an event's handler. That is e.Kind, unless the handler depends on the
-// replica's state or on the sender. reason is the result of NotAccepting, and diverted that of divert.
-func classify(r *State, e *Event, reason string, diverted *Effect) EventKind {
+// replica's state or on the sender. accepting says whether the replica accepts requests, and diverted whether
+// the event is a request that is to be refused or relayed.
+func classify(r *State, e *Event, accepting, diverted bool) EventKind {
 	// A request returns once its user has been read. Only then is it decided whether to serve it.
-	if needsFileRead(r, e, reason) {
-		return userUnread
+	if needsFileRead(r, e, accepting) {
+		return fileReadNeeded
 	}
-	if diverted != nil {
+	if diverted {
 		return requestDiverted
 	}
 
@@ -78,11 +79,11 @@ func classifyResponse(r *State, e *Event) EventKind {
 	isLeader := r.Witness != nil
 	switch {
 	case isLeader && e.Kind == SuffixCame && r.Witness.Ahead > r.Leading.Sequenced:
-		return suffixToAdopt
+		return leaderGotSuffix
 	case isLeader:
 		return witnessResponded
 	case e.Kind == SuffixCame:
-		return suffixFetched
+		return backupGotSuffix
 	}
 
 	return ignored

@@ -155,7 +155,7 @@ func dropCorruptCopy(r *State, e *Event, out []Effect) []Effect {
 	}
 
 	// The view does not show that the leader still has its data. A recent request to begin the repair does.
-	asks := r.Inquiry.Newest.Epoch == r.View.Epoch && e.Now-r.Inquiry.RepeatedAt < AskEvery
+	asks := r.PositionRequests.Newest.Epoch == r.View.Epoch && e.Now-r.PositionRequests.ArrivedAt < AskEvery
 	repairs := asks || !e.Features.Recovery
 	fate := shard.FateOf(shard.Stake{Better: shard.Copies(repairs), InTheWay: repairs, Disputed: r.Scrub.Dispute != "",
 		Unmatched: e.Features.Recovery && r.Standing != Learning})
@@ -170,7 +170,7 @@ func dropCorruptCopy(r *State, e *Event, out []Effect) []Effect {
 
 	r.Damage = Damage{At: r.Damage.At}
 	clearLog(&r.Log)
-	r.Backing = Backing{Asked: r.Backing.Asked}
+	r.Backing = Backing{PositionOwedTo: r.Backing.PositionOwedTo}
 
 	return append(out, Effect{Kind: Drop, Aside: fate == shard.SetAside}, notify(r, shard.CopyRestored))
 }

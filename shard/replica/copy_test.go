@@ -28,7 +28,7 @@ func TestCorruptCopyGoesOnlyOnARecentRequest(t *testing.T) {
 		r.Known, r.Self = true, 1
 		r.View = shard.View{Epoch: 2, Leader: 0, Backup: 1}
 		r.Damage = Damage{Reason: "corrupt", Epoch: 1}
-		r.Inquiry = Inquiry{Newest: Question{Epoch: 2}, RepeatedAt: 1}
+		r.PositionRequests = PositionRequests{Newest: PositionRequest{Epoch: 2}, ArrivedAt: 1}
 		r.Stream.Number = 1
 
 		out := dropCorruptCopy(&r, &Event{Now: 1 + age, Features: FeaturesOf(shard.RecoverySince)}, nil)

@@ -128,7 +128,7 @@ func ScanFrom(r *State) uint64 { return r.Log.Applied }
 
 // LacksForScan reports whether a scan must still wait for RocksDB to receive earlier writes. from is the result of
 // ScanFrom when the scan was requested. If the replica was wiped since then, the scan does not wait, because it will be
-// rejected.
+// refused.
 func LacksForScan(r *State, from uint64) bool {
 	return r.Log.Overlay.Written < from && from <= r.Log.Applied
 }

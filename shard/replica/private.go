@@ -14,8 +14,8 @@ func forbiddenKeys(e *Event) []string {
 	return e.Cluster.Private
 }
 
-// keptKeys returns the attributes that a write keeps although it sets or removes all of them (rule R88).
-func keptKeys(e *Event) []string {
+// privateKeysToKeep returns the attributes that a write keeps although it sets or removes all of them (rule R88).
+func privateKeysToKeep(e *Event) []string {
 	setsAll := e.Change.Op == shard.Replace || e.Change.Attributes == attributes.RemoveAll
 	if e.Cluster == nil || !setsAll || e.Change.Fields&shard.ErasesPrivate != 0 {
 		return nil

@@ -162,7 +162,7 @@ func endSnapshot(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
 	b := &r.Backing
 	staged := b.Receiving == StagedSnapshot
 	if got, want := b.Received, b.Sent; e.Snapshot.Summed && got != want {
-		return rejectSnapshot(r, fmt.Sprintf("received %d records with checksum %x, expected %d with checksum %x",
+		return refuseSnapshot(r, fmt.Sprintf("received %d records with checksum %x, expected %d with checksum %x",
 			got.Users, got.Checksum, want.Users, want.Checksum), out), shard.Keep
 	}
 
@@ -216,17 +216,17 @@ func onSnapshotRead(r *State, e *Event, out []Effect) ([]Effect, shard.Fate) {
 		out = dropCopy(r, false, out)
 	}
 
-	return rejectSnapshot(r, "reading it back from the disk: "+cmp.Or(e.Reason, "its users differ"), out), fate
+	return refuseSnapshot(r, "reading it back from the disk: "+cmp.Or(e.Reason, "its users differ"), out), fate
 }
 
-// rejectSnapshot abandons a snapshot with an error that makes the leader open a new stream.
-func rejectSnapshot(r *State, reason string, out []Effect) []Effect {
-	rejection := streamError(r, r.Backing.Upstream, shard.Unavailable, "snapshot rejected: "+reason)
+// refuseSnapshot abandons a snapshot with an error that makes the leader open a new stream.
+func refuseSnapshot(r *State, reason string, out []Effect) []Effect {
+	refusal := streamError(r, r.Backing.Upstream, shard.Unavailable, "snapshot rejected: "+reason)
 	if !isWitness(r) {
 		r.Backing.Upstream = nil
 	}
 
-	return append(abandonSnapshot(r, out), rejection)
+	return append(abandonSnapshot(r, out), refusal)
 }
 
 // persistPosition stores the log position of the snapshot that e ends. An empty shard has none.

@@ -195,7 +195,7 @@ func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 	return append(out, Effect{Kind: PersistSuffix, Suffix: &s, LSN: e.LSN, Entries: e.Entries, Serial: k.Submitted})
 }
 
-// serveSuffix responds to the leader's question of where the suffix ends, and to the backup's request for the suffix.
+// serveSuffix responds to the leader's position request, and to the backup's request for the suffix.
 // Both responses wait until the disk has synced all changes. A suffix that is corrupt, too large or too old is reported
 // to the leader as an error, never as empty.
 func serveSuffix(r *State, now int64, out []Effect) []Effect {
@@ -212,10 +212,10 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 
 	idle := k.Stored == k.Submitted && r.Log.Wiping == 0
 	fresh := k.Suffix.Named == 0 // nothing is stored yet; no need to wait for the deletion of an earlier suffix
-	if b.Asked != nil && (idle || fresh || failure != "") {
-		b.Upstream = b.Asked
+	if b.PositionOwedTo != nil && (idle || fresh || failure != "") {
+		b.Upstream = b.PositionOwedTo
 		b.UpstreamEpoch = r.View.Epoch
-		b.Asked = nil
+		b.PositionOwedTo = nil
 		out = abandonSnapshot(r, out)
 		b.Receiving = NothingYet
 		if failure == "" {

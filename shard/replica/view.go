@@ -28,7 +28,7 @@ func onView(r *State, e *Event, out []Effect) []Effect {
 	}
 	out = leaveView(r, e.Learnt, out)
 	out = applyView(r, e.Learnt, e.Now, out)
-	resumeInquiry(r)
+	resumePositionRequest(r)
 	r.Leading.Inherited = e.Features.Healing && r.Witness != nil && (r.Restarted || r.Leading.Inherited)
 	out = adjustSuffix(r, first, e.Now, out)
 	out = adjustCopy(r, e, out)
@@ -67,9 +67,9 @@ func applyView(r *State, next *NewView, now int64, out []Effect) []Effect {
 	enterView(r, next, now)
 
 	// No held-back response outlasts its view, because a lease of the next one says nothing about its read.
-	rejection := rejectionAfterView(r)
+	refusal := refusalAfterView(r)
 	for _, w := range r.Waiting {
-		out = append(out, Effect{Kind: Answer, Caller: w.Caller, Reply: rejection})
+		out = append(out, Effect{Kind: Answer, Caller: w.Caller, Reply: refusal})
 	}
 	clear(r.Waiting)
 	r.Waiting = r.Waiting[:0]
@@ -81,7 +81,7 @@ func applyView(r *State, next *NewView, now int64, out []Effect) []Effect {
 		out = append(out, Effect{Kind: TakeBackRelayed, To: v.Backup})
 	case wasLeader && !isLeader:
 		for i := range pending {
-			out = append(out, Effect{Kind: Answer, Caller: pending[i].Caller, Reply: rejection})
+			out = append(out, Effect{Kind: Answer, Caller: pending[i].Caller, Reply: refusal})
 		}
 	}
 
@@ -150,8 +150,8 @@ func enterView(r *State, next *NewView, now int64) {
 	}
 }
 
-// rejectionAfterView returns the response to a request that the change to the current view has interrupted.
-func rejectionAfterView(r *State) shard.Reply {
+// refusalAfterView returns the response to a request that the change to the current view has interrupted.
+func refusalAfterView(r *State) shard.Reply {
 	switch {
 	case !HasRole(r):
 		return shard.Reply{Refusal: shard.Unavailable, Reason: "the shard has moved to another node"}

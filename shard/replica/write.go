@@ -17,11 +17,15 @@ func onWrite(r *State, e *Event, out []Effect) []Effect {
 		return append(out, refuse(e, shard.Overdue, "deadline passed before the leader began the write"))
 	}
 
-	// Apply the change to the user's latest state.
+	// The change applies to the user's latest state, which may come from a write that is still pending.
 	current, basedOn := latestRecord(r, e)
+
+	// Work out the attributes that the user would have. Private ones survive a change that replaces all the others.
+	merged := attributes.Merge(baseAttributes(&e.Change, current.Attributes), mergePatch(&e.Change))
+	merged = attributes.Keep(merged, current.Attributes, privateKeysToKeep(e))
+
+	// Evaluate the preconditions If-Match and If-None-Match, and decide the outcome.
 	unmet := shard.Weigh(e.Change.Match, e.Change.Unless, current)
-	merged := attributes.Merge(baseOf(&e.Change, current.Attributes), patchOf(&e.Change))
-	merged = attributes.Keep(merged, current.Attributes, keptKeys(e))
 	result, record := decide(&e.Change, current, merged, unmet)
 
 	// A rejected write changes nothing. But the rejection may be caused by a pending write, which could still be lost.
@@ -110,8 +114,10 @@ func onRetry(r *State, e *Event, out []Effect) []Effect {
 
 	done, text := findRequest(&r.Log.Window, e.Change.Request)
 	original := entryOf(done, text)
-	merged := attributes.Merge(baseOf(&e.Change, original.Attributes), patchOf(&e.Change))
-	merged = attributes.Keep(merged, original.Attributes, keptKeys(e))
+
+	// A true retry, applied to the attributes that the original write left, changes nothing.
+	merged := attributes.Merge(baseAttributes(&e.Change, original.Attributes), mergePatch(&e.Change))
+	merged = attributes.Keep(merged, original.Attributes, privateKeysToKeep(e))
 
 	reply := shard.Reply{Result: shard.Reused, Touched: 1}
 	if isRetryOf(&e.Change, &original, merged) {
@@ -130,9 +136,11 @@ func latestRecord(r *State, e *Event) (current shard.Record, lsn uint64) {
 
 	// If the user was read from a file, the read missed any writes that were made while it ran. Look for those in the
 	// request-id window (rule R26).
-	if last == nil && e.Began > 0 {
+	readFromFile := e.Began > 0
+	if last == nil && readFromFile {
+		lastReadLSN := e.Seen // the file had all writes up to this one
 		for done, text := range newestFirst(r.Log.Window.Chunks) {
-			if done.LSN <= e.Seen {
+			if done.LSN <= lastReadLSN {
 				break
 			}
 			if string(text[done.IDAt:done.NameAt]) == e.Change.ID {
@@ -178,7 +186,7 @@ func checkSupport(e *Event, record *shard.Record) (shard.Refusal, string) {
 }
 
 // checkCapacity returns why the leader cannot take another write now, or 0 if it can (invariant I6). Writes of large
-// users are rejected sooner, so that they cannot crowd out the others.
+// users are refused sooner, so that they cannot crowd out the others.
 func checkCapacity(r *State, large bool) (shard.Refusal, string) {
 	switch {
 	case r.Log.DiskError != "":
@@ -195,7 +203,7 @@ func checkCapacity(r *State, large bool) (shard.Refusal, string) {
 	return 0, ""
 }
 
-// pendingText returns the total bytes of the names, emails and attributes in the pending writes.
+// pendingText returns the bytes of text in the pending writes: names, emails, attributes and replaced index values.
 func pendingText(r *State) (bytes int) {
 	for _, p := range r.Leading.Pending {
 		bytes += shard.EntryText(p.Entry)
