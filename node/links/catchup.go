@@ -72,8 +72,9 @@ func RunCatchUp(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 		snap := &c.snapshots[repair.Shard]
 		if snap.scan == nil {
 			*snap = openSnapshot(loops, request)
-			if snap.scan == nil {
-				continue // the epoch changed or the replica is corrupt; the replica will cancel this catch-up
+			if snap.scan == nil { // the epoch changed or the replica is corrupt, so it will cancel this catch-up
+				finishTurn(c, repair, started, 0)
+				continue
 			}
 			snap.bytes = roomNeeded(node, storage.DB, repair.Shard, snap.window)
 			snap.cursor, snap.err = store.NewCursor(*snap.scan)
