@@ -25,24 +25,17 @@ type catchUpSession struct {
 	link    *bus.Link
 	peer    int
 
-	repairs       shard.Repairs
-	requests      []bus.CatchUp        // by shard: the catch-up in progress, if any
-	snapshots     []snapshot           // by shard
-	reader        chan disk.WALRequest // nil while the WAL reader is closed
+	requests      []bus.CatchUp // by shard: the catch-up in progress, if any
+	snapshots     []snapshot    // by shard
+	turns         turns
 	holdRenewedAt int64
 
-	// The last chunk, from which the pause and the size limit of the next one follow.
-	stream        uint64 // number of the data connection on which it was sent
-	lastSentAt    int64
-	lastBytes     int
-	maxChunkBytes int
-
-	paused bool
-	timer  *time.Timer // ends the pause, or else fires every idleTimeout
+	reader    chan disk.WALRequest // nil while the WAL reader is closed
+	idleCheck *time.Ticker         // closes an idle reader; stopped during a pause, because work follows it
 }
 
-// RunCatchUp sends WAL entries or snapshots to a peer, one chunk at a time, in the order that shard.Repairs decides.
-// It pauses between chunks, to leave capacity for client requests (rule R17).
+// RunCatchUp sends WAL entries or snapshots to a peer. The shards take turns, of one chunk each, and a pause follows
+// each chunk to leave capacity for client requests (rule R17).
 func RunCatchUp(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, peer int) {
 	c := &catchUpSession{
 		node:      node,
@@ -52,17 +45,24 @@ func RunCatchUp(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 		peer:      peer,
 		requests:  make([]bus.CatchUp, node.Layout.Shards),
 		snapshots: make([]snapshot, node.Layout.Shards),
-		timer:     time.NewTimer(idleTimeout),
+		turns:     newTurns(),
+		idleCheck: time.NewTicker(idleTimeout),
 	}
 
 	for {
-		repair := awaitTurn(c)
-		adjustChunkSize(c, repair.Stream)
+		repair, due := beginTurn(c)
+		if !due {
+			if request, ok := awaitRequest(c); ok {
+				handleRequest(c, request)
+			}
+			continue
+		}
+
 		request := c.requests[repair.Shard]
-		request.MaxBytes = c.maxChunkBytes
+		request.MaxBytes = nextChunkLimit(c, repair.Stream)
 		started := host.Clock()
 
-		if !repair.Whole {
+		if isSnapshot := repair.Whole; !isSnapshot {
 			size := sendEntries(c, request)
 			finishTurn(c, repair, started, size)
 			continue
@@ -103,93 +103,79 @@ func RunCatchUp(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 	}
 }
 
-// awaitTurn handles the replicas' requests until a repair may send a chunk, and returns that repair.
-func awaitTurn(c *catchUpSession) shard.Repair {
-	for {
-		// Take all waiting requests first, so that the WAL reader can serve their shards in one pass.
-		if len(c.link.CatchUps) == 0 {
-			rest, next, due := shard.NextRepair(c.repairs, !c.paused)
-			c.repairs = rest
-			if due {
-				return next
-			}
-		}
+// awaitRequest waits for a replica's request. It returns false if a timer fires first, after which a turn may be due.
+func awaitRequest(c *catchUpSession) (request bus.CatchUp, ok bool) {
+	select {
+	case request = <-c.link.CatchUps:
+		return request, true
 
-		select {
-		case request := <-c.link.CatchUps:
-			wasInFlight := hasChunkInFlight(c)
-			handleRequest(c, request)
-			if wasInFlight && !hasChunkInFlight(c) {
-				startPause(c)
-			}
+	case <-c.turns.pauseEnd.C:
+		endPause(c)
 
-		case <-c.timer.C:
-			isIdle := !c.paused && len(c.repairs.Waiting) == 0
-			if isIdle && c.reader != nil {
-				close(c.reader)
-				c.reader = nil
-			}
-			c.paused = false
-			c.timer.Reset(idleTimeout)
+	case <-c.idleCheck.C:
+		if c.reader != nil && len(c.turns.queue.Waiting) == 0 {
+			close(c.reader)
+			c.reader = nil
 		}
 	}
+
+	return bus.CatchUp{}, false
 }
 
-// hasChunkInFlight reports whether the session is waiting for the peer to store a chunk.
-func hasChunkInFlight(c *catchUpSession) bool { return c.repairs.Under.Stream > 0 }
-
-// startPause begins the pause after a chunk. It is as long as the chunk took, or longer if the rate limit or the node's
-// load requires it.
-func startPause(c *catchUpSession) {
-	took := time.Duration(host.Clock() - c.lastSentAt)
-	bytesPerSecond := c.node.Config.RepairMB << 20
-	atRateLimit := time.Duration(c.lastBytes) * time.Second / time.Duration(bytesPerSecond)
-
-	c.paused = true
-	c.timer.Reset(max(took, atRateLimit-took, bus.BulkPause(c.node, took)))
-}
-
-// handleRequest starts, continues or ends a shard's catch-up.
+// handleRequest starts, continues or ends a shard's catch-up. If that ends the wait for a chunk, the pause begins.
 func handleRequest(c *catchUpSession, request bus.CatchUp) {
 	s := request.Shard
 	fx := &request.Effect
-
-	// The peer reads a whole snapshot back, which may take longer than a hold lasts. Other shards may send meanwhile.
-	storedAll := fx.Kind == replica.SendNextChunk && isAllSent(&c.snapshots[s])
-	if storedAll || fx.Kind == replica.HoldWAL {
-		renewHold(c, host.Clock())
-		c.repairs = shard.EndRepair(c.repairs, s)
-		return
-	}
-
-	// SendNextChunk continues a snapshot. Any other request cancels the shard's previous one.
-	if fx.Kind != replica.SendNextChunk {
-		if scan := c.snapshots[s].scan; scan != nil {
-			store.CloseScan(*scan)
-		}
-		c.snapshots[s] = snapshot{}
-		c.requests[s] = bus.CatchUp{}
-	}
-
-	isSnapshot := fx.Kind != replica.SendRepair
-	repair := shard.Repair{Shard: s, Stream: fx.Stream, Whole: isSnapshot, AtOnce: fx.AtOnce, Urgent: fx.Urgent}
+	wasInFlight := hasChunkInFlight(c)
 
 	switch fx.Kind {
 	case replica.SendRepair, replica.SendSnapshot:
+		cancelCatchUp(c, s)
 		c.requests[s] = request
-		c.repairs = shard.AddRepair(c.repairs, repair)
+		queueTurn(c, s, fx)
 		if readsWAL(fx) {
 			announceRead(c, s, fx.LSN)
 		}
 
 	case replica.SendNextChunk:
-		if c.requests[s].Effect.Kind == replica.SendSnapshot { // otherwise the snapshot was cancelled
-			c.repairs = shard.AddRepair(c.repairs, repair)
+		if isAllSent(&c.snapshots[s]) {
+			holdForReadBack(c, s)
+		} else if wantsSnapshot(c, s) { // otherwise it was cancelled
+			queueTurn(c, s, fx)
 		}
 
+	case replica.HoldWAL:
+		holdForReadBack(c, s)
+
 	case replica.ReleaseTurn:
-		c.repairs = shard.EndRepair(c.repairs, s)
+		cancelCatchUp(c, s)
+		c.turns.queue = shard.EndRepair(c.turns.queue, s)
 	}
+
+	if wasInFlight && !hasChunkInFlight(c) {
+		startPause(c)
+	}
+}
+
+// cancelCatchUp forgets the catch-up of shard s, if it has one, and closes its scan.
+func cancelCatchUp(c *catchUpSession, s int) {
+	if scan := c.snapshots[s].scan; scan != nil {
+		store.CloseScan(*scan)
+	}
+	c.snapshots[s] = snapshot{}
+	c.requests[s] = bus.CatchUp{}
+}
+
+// holdForReadBack keeps the WAL while the peer reads back the snapshot of shard s, which may take longer than one hold
+// lasts. Other shards may send meanwhile.
+func holdForReadBack(c *catchUpSession, s int) {
+	renewHold(c, host.Clock())
+	c.turns.queue = shard.EndRepair(c.turns.queue, s)
+}
+
+// wantsSnapshot reports whether shard s has a catch-up that sends a snapshot.
+func wantsSnapshot(c *catchUpSession, s int) bool {
+	return c.requests[s].Effect.Kind == replica.SendSnapshot
 }
 
 // readsWAL reports whether an effect asks for entries from the WAL, rather than bringing them from the witness.
@@ -203,33 +189,6 @@ func announceRead(c *catchUpSession, s int, first uint64) {
 		go disk.RunWALReader(c.node, c.storage, c.reader)
 	}
 	c.reader <- disk.WALRequest{Shard: s, First: first}
-}
-
-// adjustChunkSize sets the size limit of the next chunk, based on how long the last chunk delayed other traffic on the
-// connection. A new connection starts with the minimum size.
-func adjustChunkSize(c *catchUpSession, stream uint64) {
-	if c.stream != stream {
-		c.stream = stream
-		c.maxChunkBytes = shard.PieceLeast
-		c.lastBytes = 0
-	}
-
-	if delay, ok := bus.Poll(c.link.QueueDelay); ok {
-		c.maxChunkBytes = shard.NextPiece(c.maxChunkBytes, c.lastBytes, delay)
-	}
-}
-
-// finishTurn records a chunk of size bytes, and renews the hold on the WAL if that is due.
-func finishTurn(c *catchUpSession, repair shard.Repair, started int64, size int) {
-	if started-c.holdRenewedAt > holdRenewInterval {
-		c.holdRenewedAt = started
-		renewHold(c, started)
-	}
-
-	if !repair.AtOnce { // a chunk that skips the queue causes no pause
-		c.lastSentAt = started
-		c.lastBytes = size
-	}
 }
 
 // renewHold tells the pruning loop which WAL segments to keep for the running catch-ups. Such a hold expires after
