@@ -58,12 +58,9 @@ func startCommit(w *walLoop) (err error) {
 	return err
 }
 
-// settleCommits waits for all writes in flight, if needed is set or the group's write may overlap no other.
-func settleCommits(w *walLoop, needed bool) error {
+// drainCommits waits until no write is in flight, and then tops up the group.
+func drainCommits(w *walLoop) error {
 	if len(w.commits) == 0 {
-		return nil
-	}
-	if !needed && !isExclusive(w) {
 		return nil
 	}
 

@@ -18,28 +18,21 @@ type flushState struct {
 	lastWrite  int64 // time of the last append
 
 	last  bus.Flush  // the last flush that RocksDB has finished
-	noted chan error // receives the result of noteFlush
+	saved chan error // receives the result of saveFlush
 }
 
-// noteFlush stores the end of a flush in the database. It has its own goroutine, so that no write waits for its syncs.
-func noteFlush(log store.Log, flush flushState) {
-	flush.noted <- store.NoteFlushed(log, flush.last.Sequence)
+// saveFlush stores the end of a flush in the database. It has its own goroutine, so that no write waits for its syncs.
+func saveFlush(log store.Log, flush flushState) {
+	flush.saved <- store.SaveFlush(log, flush.last.Sequence)
 }
 
-// advanceFlush handles the work that concerns flushes and seals. It reports whether the WAL loop must end the current
-// segment before it is full, and then call reportEarlyEnd.
-func advanceFlush(w *walLoop, work *walWork) (endsEarly bool) {
+// advanceFlush records a flush that has finished, or starts one that is due.
+func advanceFlush(w *walLoop, work *walWork) {
 	switch {
 	case work.flushed:
-		w.log = store.SetFlushed(w.log, w.flush.last.Sequence)
+		w.log = store.AdoptSavedFlush(w.log, w.flush.last.Sequence)
 		w.flush.inFlight = false
 		w.sealing.flushed = w.flush.last.Sequence >= w.sealing.sequence
-
-		// If space is short, start a new segment. Its header records the flush, so that earlier ones can be pruned.
-		if w.flush.freeing && !w.flush.due {
-			w.flush.freeing = false
-			return true
-		}
 
 	case work.flushWanted:
 		if free, _ := store.DiskSpace(w.storage.DB); !w.flush.freeing && flushFits(w.flush, free) {
@@ -50,14 +43,7 @@ func advanceFlush(w *walLoop, work *walWork) (endsEarly bool) {
 
 	case work.tick:
 		w.flush = flushIfDue(w.storage, w.flush, w.synced.Sequence, work.began)
-		current := store.StateOf(w.log)
-		oversized := shard.LogIsOversized(work.began-w.userWroteAt, current.Bytes+*w.storage.SurplusWAL.Load())
-		return isSealed(w.sealing) || (oversized && shard.EndsSegmentEarly(work.began-w.rotatedAt, current.Outdated))
 	}
-
-	// A purge needs the current segment closed even if it has no batch yet: its file may be a reused one that still
-	// contains old batches.
-	return work.seal != nil
 }
 
 // flushIfDue asks the RocksDB loop to flush all batches up to sequence, if a flush is due and none is in flight.

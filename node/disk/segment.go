@@ -33,7 +33,26 @@ func reportFullSegment(w *walLoop, closed store.LogState, spare, began int64) {
 	w.rotatedAt = began
 }
 
-// reportEarlyEnd tells RunPruning about the segment that advanceFlush wanted closed, which may begin or end a seal.
+// mustEndEarly reports whether the current segment must end before it is full. advanceFlush must have seen the work.
+func mustEndEarly(w *walLoop, work *walWork) bool {
+	switch {
+	case work.flushed:
+		// If space is short, a new segment's header must record the flush, so that earlier segments can be pruned.
+		return w.flush.freeing && !w.flush.due
+
+	case work.tick:
+		current := store.StateOf(w.log)
+		oversized := shard.LogIsOversized(work.began-w.userWroteAt, current.Bytes+*w.storage.SurplusWAL.Load())
+		return isSealed(w.sealing) || (oversized && shard.EndsSegmentEarly(work.began-w.rotatedAt, current.Outdated))
+
+	default:
+		// A purge needs the current segment closed even if it has no batch yet: its file may be a reused one that still
+		// contains old batches.
+		return work.seal != nil
+	}
+}
+
+// reportEarlyEnd tells RunPruning about a segment that has ended early, and advances what was waiting for that.
 func reportEarlyEnd(w *walLoop, work *walWork, closed store.LogState) {
 	w.storage.ClosedSegments <- bus.Segment{
 		Number:   closed.Segment,
@@ -46,6 +65,8 @@ func reportEarlyEnd(w *walLoop, work *walWork, closed store.LogState) {
 	w.rotatedAt = work.began
 
 	switch {
+	case work.flushed:
+		w.flush.freeing = false
 	case work.seal != nil:
 		w.sealing = seal{reply: work.seal, segment: closed.Segment, sequence: closed.Sequence}
 		w.flush.due = true

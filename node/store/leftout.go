@@ -31,3 +31,13 @@ func LeftOutIn(dir string) (epoch uint64, err error) {
 
 	return epoch, err
 }
+
+// IsLeftOut reports whether the store in dir is left out, and if so, whether by a fork instead of a recovery.
+func IsLeftOut(dir string) (leftOut, forked bool, err error) {
+	epoch, err := LeftOutIn(dir)
+	if err != nil {
+		return false, false, err
+	}
+
+	return epoch > 0, epoch == Forked, nil
+}

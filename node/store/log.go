@@ -15,11 +15,12 @@ import (
 // Log is the state of the WAL's single writer. Each batch passes through three steps, in this order: EncodeBatch,
 // NextSegment if NeedsSegment says so, and Append or Submit.
 //
-// A Log is a value, so that another goroutine can run NoteFlushed on a copy. Functions that change it return a new
-// one, and only that may be written. After an error none may, because any part of the failed write may be on disk.
+// Functions that change a Log return the new state, and only that may be written: all copies share the file, buffer and
+// totals, so an older one is no snapshot. After an error none may, because any part of the failed write may be on disk.
+// SaveFlush uses nothing that writes change in place, so another goroutine may run it on a copy.
 type Log struct {
 	db               DB
-	note             wal.Note // the database's record of this WAL, as last stored
+	note             wal.Note // what the database knows of this WAL: its id, which segments count, and the last flush
 	nextSegmentBytes int64    // the size to give later segments; 0 for the smallest
 	sequence         uint64   // sequence number of the last batch that was encoded
 	buffer           []byte   // write buffer, aligned for direct I/O
@@ -31,7 +32,7 @@ type Log struct {
 	segment       uint64 // the segment's number
 	blocks        int    // the segment's size in blocks
 	next          int    // index of the block to write next
-	headerFlushed uint64 // the Flushed field of the segment's header
+	headerFlushed uint64 // the last batch that RocksDB had flushed, as the segment's header records it
 
 	// What this process has written. Each batch's head repeats these counts, so that recovery can tell which shards a
 	// missing batch belonged to.
@@ -45,12 +46,18 @@ type Log struct {
 // must already have been called with r. BeginLog records in the database that all existing segments are obsolete, so
 // that later recoveries ignore whatever is torn or corrupt in them. The first batch goes into a new segment.
 func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
+	// The old note may name a segment whose file is gone, and no number may be used twice.
 	lastSegment := max(r.Note.Begun, r.Note.Void)
 	if n := len(r.Segments); n > 0 {
 		lastSegment = max(lastSegment, r.Segments[n-1].Number)
 	}
 
-	note := wal.Note{LogID: r.Note.LogID, Flushed: r.Last, Void: lastSegment, Begun: lastSegment}
+	note := wal.Note{
+		LogID:   r.Note.LogID,
+		Flushed: r.Last,      // RocksDB's files have all batches up to this one
+		Void:    lastSegment, // the segments up to this one are obsolete
+		Begun:   lastSegment, // the newest segment that is known to have been started
+	}
 	isNew := note.LogID == 0
 	if isNew {
 		note.LogID = rand.Uint64() | 1 // never 0, which means that there is no WAL
@@ -176,15 +183,16 @@ func roomFor(buffer []byte, size int64) []byte {
 	return buffer[:0]
 }
 
-// Resize sets the size of later segments, in bytes. A spare file of up to twice that size is used as it is.
-func Resize(l Log, bytes int64) Log {
+// WithSegmentBytes sets the size that NextSegment aims for. The current segment keeps its size, and so does a
+// preallocated file that is at most twice as large.
+func WithSegmentBytes(l Log, bytes int64) Log {
 	l.nextSegmentBytes = bytes
 	return l
 }
 
-// NoteFlushed records in the database that RocksDB has durably flushed all batches up to a sequence number. That takes
-// several syncs, so it may run on a copy of the log while the original is written.
-func NoteFlushed(l Log, sequence uint64) error {
+// SaveFlush is the first of two steps after RocksDB has durably flushed all batches up to sequence: it records that in
+// the database. It takes several syncs, so it may run on a copy of the log while the original is written.
+func SaveFlush(l Log, sequence uint64) error {
 	if sequence == l.note.Flushed { // always so before the first segment, for which NextSegment writes the note
 		return nil
 	}
@@ -195,9 +203,9 @@ func NoteFlushed(l Log, sequence uint64) error {
 	return PutLocal(l.db, logNoteKey, encodeLogNote(l.note))
 }
 
-// SetFlushed has later segments' headers record a flush. NoteFlushed must have succeeded first: if a header had the
-// higher number, recovery would mistake the database for an outdated copy.
-func SetFlushed(l Log, sequence uint64) Log {
+// AdoptSavedFlush is the second step: the headers of later segments will record the flush too. SaveFlush must have
+// succeeded, because if a header had the higher number, recovery would mistake the database for an outdated copy.
+func AdoptSavedFlush(l Log, sequence uint64) Log {
 	l.note.Flushed = sequence
 	return l
 }

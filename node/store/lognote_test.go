@@ -32,7 +32,7 @@ func storeWithSegments(t *testing.T, batches, flushed int, at func(dir string, b
 			l, err = Commit(db, l, RaftPart(RaftFamilyID(db), saved, nil))
 		}
 		if n == flushed && err == nil {
-			l, err = SetFlushed(l, uint64(n)), errors.Join(Flush(db, true), NoteFlushed(l, uint64(n)))
+			l, err = AdoptSavedFlush(l, uint64(n)), errors.Join(Flush(db, true), SaveFlush(l, uint64(n)))
 		}
 		if err == nil {
 			at(dir, n)

@@ -54,7 +54,7 @@ func walScript(root string) error {
 
 	for n := uint64(1); n <= scriptBatches; n++ {
 		size := [...]int64{1, 4, 8, 1, 4, 1}[n-1] * shard.MinSegmentBytes
-		if l, err = NextSegment(Resize(l, size), 1); err != nil || StateOf(l).Bytes != size {
+		if l, err = NextSegment(WithSegmentBytes(l, size), 1); err != nil || StateOf(l).Bytes != size {
 			return errors.Join(fmt.Errorf("got %+v, want a segment of %d bytes", StateOf(l), size), err)
 		}
 		part := RaftPart(RaftFamilyID(db), []views.SavedEntry{{Key: "h", Value: []byte{byte(n)}}}, nil)
@@ -68,8 +68,8 @@ func walScript(root string) error {
 			path, _ := NeedsSpare(dir)
 			err = KeepSpare(dir, CreateZeroFile(path, 4*shard.MinSegmentBytes))
 		case 3:
-			err = errors.Join(Flush(db, true), NoteFlushed(l, n))
-			l = SetFlushed(l, n)
+			err = errors.Join(Flush(db, true), SaveFlush(l, n))
+			l = AdoptSavedFlush(l, n)
 		case 4:
 			err = errors.Join(PruneSegment(SegmentPath(dir, 1), false), PruneSegment(SegmentPath(dir, 2), true))
 		case 5:

@@ -73,7 +73,7 @@ func runWriter(dir string) error {
 		l, batch = EncodeBatch(db, l, []Part{part}, batch)
 		if blocks, needed := NeedsSegment(l, batch); needed {
 			lasts[before.Segment] = before.Sequence
-			l, err = NextSegment(Resize(l, shard.MinSegmentBytes<<(before.Segment%5)), blocks)
+			l, err = NextSegment(WithSegmentBytes(l, shard.MinSegmentBytes<<(before.Segment%5)), blocks)
 		}
 		if err == nil {
 			l, err = Append(l, batch)
@@ -90,8 +90,8 @@ func runWriter(dir string) error {
 			err = Flush(db, false)
 		}
 		if begun > 0 && Flushed(db) {
-			err = errors.Join(err, NoteFlushed(l, begun))
-			l, begun = SetFlushed(l, begun), 0
+			err = errors.Join(err, SaveFlush(l, begun))
+			l, begun = AdoptSavedFlush(l, begun), 0
 		}
 		if after := StateOf(l); after.Segment > oldest && lasts[oldest] <= after.Flushed {
 			err = errors.Join(err, PruneSegment(SegmentPath(dir, oldest), oldest%2 == 0))

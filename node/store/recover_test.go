@@ -28,7 +28,7 @@ func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts m
 	if err = errors.Join(err, bad); err != nil {
 		t.Fatal(err)
 	}
-	l = Resize(l, shard.MaxSegmentBytes)
+	l = WithSegmentBytes(l, shard.MaxSegmentBytes)
 	rng := rand.New(rand.NewPCG(1, 2))
 	lsns, counts := map[int]uint64{}, map[int]*Buckets{}
 	parts = map[uint64][]int{}

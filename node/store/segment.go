@@ -42,7 +42,7 @@ func SegmentPath(dir string, number uint64) string {
 }
 
 // NextSegment closes the current segment and starts the next, with at least the given number of blocks (see also
-// Resize). After an error the log must not be written again.
+// WithSegmentBytes). After an error the log must not be written again.
 //
 // Recovery depends on the order of the steps. The new file gets its header before it is renamed to its segment name.
 // Before the new segment receives a batch, its existence is recorded in the previous segment's footer or in the

@@ -158,8 +158,8 @@ func TestYieldSegmentsKeepsWhatAStartNeeds(t *testing.T) {
 
 		for batch := uint64(1); batch <= 5 && err == nil; batch++ {
 			if l, err = Commit(db, l, ProbePart(nil)); err == nil {
-				mustDo(t, NoteFlushed(l, min(batch, 3)))
-				l, err = NextSegment(SetFlushed(l, min(batch, 3)), 1)
+				mustDo(t, SaveFlush(l, min(batch, 3)))
+				l, err = NextSegment(AdoptSavedFlush(l, min(batch, 3)), 1)
 			}
 		}
 		for n := uint64(1); n <= c.old; n++ {

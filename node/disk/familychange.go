@@ -17,20 +17,36 @@ import (
 // files are deleted only once Go has collected the handle of its old column family.
 const forceGCAfter = time.Second
 
-// drop is the WAL loop's state while a shard's column family is created, dropped or replaced. That takes tens of
-// milliseconds, so changeFamily does it on another goroutine. Meanwhile the loop defers only those parts (per-shard
-// writes) that depend on the change.
-type drop struct {
+// familyChange is the WAL loop's state while a shard's column family is created, flushed, dropped or replaced. That
+// takes tens of milliseconds, so changeFamily does it on another goroutine. Meanwhile the loop defers only those parts
+// (per-shard writes) that depend on the change.
+type familyChange struct {
 	deferred []store.Part // in order of arrival; the first is the one that needs the change
 	done     chan error   // receives the result of changeFamily; nil until that has been started
 }
 
-// deferParts moves the parts that must wait for a new column family from group to d. It returns the other parts, each
+// startFamilyChange starts the change that the first deferred part needs, unless that is under way. It first waits for
+// all writes in flight, because a shard's earlier writes must reach the RocksDB loop before its column family changes.
+func startFamilyChange(w *walLoop) error {
+	if len(w.change.deferred) == 0 || w.change.done != nil {
+		return nil
+	}
+	if err := awaitCommits(w, allStored); err != nil {
+		return err
+	}
+
+	w.change.done = make(chan error, 1)
+	go changeFamily(w.node, w.storage, w.change.deferred[0], w.change.done)
+
+	return nil
+}
+
+// deferParts moves the parts that must wait for a new column family from group to c. It returns the other parts, each
 // addressed to its shard's current column family. A shard's parts stay in order, except for mayOvertake.
 //
-// A part with AtOnce must reach RocksDB before it counts as stored. It is deferred during any shard's drop, because
-// RocksDB accepts no writes until the drop is over.
-func deferParts(db store.DB, d drop, group []store.Part) (drop, []store.Part) {
+// A part with AtOnce must reach RocksDB before it counts as stored. It is deferred during any shard's change, because
+// RocksDB accepts no writes until the change is over.
+func deferParts(db store.DB, c familyChange, group []store.Part) (familyChange, []store.Part) {
 	ready := group[:0]
 
 	for _, part := range group {
@@ -40,15 +56,15 @@ func deferParts(db store.DB, d drop, group []store.Part) (drop, []store.Part) {
 		case part.Raft:
 			ready = append(ready, part)
 		case part.Change != 0 || !store.HasShard(db, part.Shard),
-			len(d.deferred) > 0 && (part.AtOnce || slices.ContainsFunc(d.deferred, precedes)):
-			d.deferred = append(d.deferred, part)
+			len(c.deferred) > 0 && (part.AtOnce || slices.ContainsFunc(c.deferred, precedes)):
+			c.deferred = append(c.deferred, part)
 		default:
 			ready = append(ready, store.Retarget(part, store.FamilyFor(db, &part)))
 		}
 	}
 	clear(group[len(ready):])
 
-	return d, ready
+	return c, ready
 }
 
 // mayOvertake reports whether a witness's write may go before a part that fills a replica beside its suffix. Requests
@@ -61,17 +77,17 @@ func mayOvertake(part, earlier *store.Part) bool {
 // resumeParts returns the deferred parts once the change is made. The part that asked for it stays in the list, so that
 // the change is reported to the replica in order with the replica's other writes. Only a new staged copy is not
 // reported.
-func resumeParts(d drop) []store.Part {
-	first := &d.deferred[0]
+func resumeParts(c familyChange) []store.Part {
+	first := &c.deferred[0]
 	switch first.Change {
 	case store.StageCopy:
-		return d.deferred[1:]
+		return c.deferred[1:]
 	case store.RenewCopy:
 		first.AtOnce = false
 	}
 	first.Change = 0
 
-	return d.deferred
+	return c.deferred
 }
 
 // changeFamily makes the change that a part needs, and sends the result to done. A change of 0 creates a missing
