@@ -5,11 +5,9 @@ import (
 	"os"
 
 	"tandem/node/bus"
-	"tandem/node/disk"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
-	"tandem/wire/host"
 )
 
 // ErrStopped means that a signal interrupted start-up. The node has granted no lease yet, so it can simply exit.
@@ -92,12 +90,10 @@ func checkDataDir(o *opening) (err error) {
 		return err
 	}
 
-	leftOutIn, err := store.LeftOutIn(dir)
+	o.wiring.Handshake.LeftOut, o.wiring.Forked, err = store.IsLeftOut(dir)
 	if err != nil {
 		return err
 	}
-	o.wiring.Handshake.LeftOut = leftOutIn > 0
-	o.wiring.Forked = leftOutIn == store.Forked
 	o.staged = store.HasStaged(dir)
 
 	return nil
@@ -208,86 +204,4 @@ func recoverRaft(o *opening) ([]views.SavedEntry, error) {
 	}
 
 	return loadRaft(o.wiring)
-}
-
-// Loaded is the state that the loops start from.
-type Loaded struct {
-	Wiring      *bus.Wiring // a copy of Load's argument, plus the view service; no connection uses it yet
-	Replicas    []Replica   // by shard
-	Log         store.Log
-	Segments    []bus.Segment       // the closed WAL segments
-	IndexPoints [][]disk.IndexPoint // by shard: where its entries are in the WAL
-	Doubtful    []int               // the shards whose logs may have lost their last writes (rule R102)
-}
-
-// Load waits until the cluster is bootstrapped, and loads the views and the replicas. The node must already accept
-// connections, because the other nodes need its handshake. Those connections concurrently read the wiring that early
-// points to, so Load leaves it unchanged and returns a modified copy.
-func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
-	raft := recovered.raft
-	log := recovered.log
-	if len(raft) == 0 {
-		var err error
-		raft, log, err = bootstrap(early, log)
-		if err != nil {
-			return Loaded{}, err
-		}
-	}
-
-	wiring := *early
-	joins := len(raft) == 0 // the cluster was founded without this store
-	if err := resolveRetention(&wiring, joins); err != nil {
-		return Loaded{}, err
-	}
-
-	// Load the views, and publish the cluster state that they hold.
-	timing := views.DefaultTiming
-	timing.RaiseNew = true
-	if wiring.Config.ActivateNow {
-		timing.RaiseAfter = 0
-	}
-	service, err := views.Load(processOf(&wiring.Node), wiring.Layout, timing, raft, host.Clock())
-	if err != nil {
-		return Loaded{}, err
-	}
-
-	service.Zone = wiring.Config.Zone
-	service.Stopped = wiring.Handshake.LeftOut // it may be the only voter of an earlier recovery
-	if err = resumeFounding(&wiring, &service); err != nil {
-		return Loaded{}, err
-	}
-
-	wiring.Founded = len(recovered.raft) == 0 && len(raft) > 0 && service.FirstVersion > 0
-	wiring.Started = true
-	bus.RecordOrigin(wiring.Origin, service.State)
-	bus.AdoptStored(&wiring.Node, service.State.Topology.Roster)
-	wiring.State.Store(&service.State)
-	wiring.Views = bus.NewViewService(service)
-
-	// Load the replicas. That may write to the WAL.
-	replicas, log, err := LoadReplicas(&wiring, store.Shards(wiring.DB), log)
-	if err != nil {
-		return Loaded{}, err
-	}
-	for i := range replicas {
-		if shard.IsSalvaged(replicas[i].History, replicas[i].Last) {
-			wiring.Views.Initial.Salvaged = true
-		}
-	}
-
-	summary := recovered.summary
-	if len(summary.unreadable) > 0 {
-		wiring.Log.Warn("cannot decode some WAL batches", "batches", len(summary.unreadable),
-			"first", summary.unreadable[0])
-	}
-	restoreWindows(replicas, summary.recent)
-
-	return Loaded{
-		Wiring:      &wiring,
-		Replicas:    replicas,
-		Log:         log,
-		Segments:    withFilled(recovered.Segments, store.StateOf(recovered.log), store.StateOf(log)),
-		IndexPoints: summary.points,
-		Doubtful:    recovered.doubtful,
-	}, nil
 }
