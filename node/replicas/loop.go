@@ -48,7 +48,7 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 
 	for {
 		if inspector := awaitBatch(l); inspector != nil {
-			inspector <- inspect(l.Replicas)
+			inspector <- inspect(l.Replicas) // the channel has room for the reply
 			continue
 		}
 
@@ -63,12 +63,15 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 			markBatchedWrites(l.byShard, l.batch)
 			for _, e := range l.batch {
 				r := l.byShard[e.Shard]
+
+				// Metrics and records, which compare the event with the state before the step.
 				if r.state.View.Leader == node.Self {
 					recordTimings(node, r, e, now)
 				}
 				countEvent(node, r, e, now)
-				beforeStep(l, r, e)
+				recordForNode(l, r, e)
 
+				// Step checks the lease against now, which therefore must not be earlier than the lookup (rule R1).
 				now = lookUp(node, r, e, now)
 				completeEvent(l, r, e, now, wall)
 				r.state, effects = replica.Step(r.state, e, effects[:0])
@@ -138,10 +141,11 @@ func clusterOf(node *bus.Node, state *views.State) *replica.Cluster {
 	}
 }
 
-// beforeStep acts on the rare events that concern the loop as well as the replica.
-func beforeStep(l *loop, r *Replica, e *replica.Event) {
+// recordForNode records the rare events that concern the rest of the node as well as the replica.
+func recordForNode(l *loop, r *Replica, e *replica.Event) {
 	switch e.Kind {
 	case replica.SnapshotBegun:
+		// This never blocks: the channel has one slot, which RunSnapshotStarts empties before it sends another start.
 		l.Loop.SnapshotSeen <- struct{}{}
 	case replica.StreamUp:
 		r.versions[e.Node] = uint8(e.Version)
@@ -167,11 +171,21 @@ func completeEvent(l *loop, r *Replica, e *replica.Event, now, wall int64) {
 		e.Snapshot.Optional = r.state.Standing == replica.Learning && l.state.Topology.Operation.Healing
 	}
 
-	e.Indexed = l.state.Indexes != 0
-	if hasFieldIndexes := l.indexes.Set != index.Set(l.state.Indexes); hasFieldIndexes {
+	e.Indexed = hasBuiltInIndex(l)
+	if hasFieldIndex(l) {
 		e.IndexedFields = &l.indexes.Fields
 	}
 	r.enabled = l.indexes
+}
+
+// hasBuiltInIndex reports whether the cluster has an index on email or group.
+func hasBuiltInIndex(l *loop) bool { return l.state.Indexes != 0 }
+
+// hasFieldIndex reports whether the cluster has any index besides the built-in ones.
+func hasFieldIndex(l *loop) bool {
+	builtIn := index.Set(l.state.Indexes)
+
+	return l.indexes.Set != builtIn
 }
 
 // resumeScans opens the waiting scans that are no longer blocked, and adds their events to the batch.

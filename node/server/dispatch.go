@@ -10,21 +10,6 @@ import (
 	"tandem/wire/peer"
 )
 
-// admitFrame applies back-pressure. A client's request takes a slot of conn.Slots, and keeps it until its response is
-// sent, so reading stops while too many requests are in flight. It returns false if the connection ends meanwhile.
-func admitFrame(conn *bus.Conn, m *wire.Message) bool {
-	switch m.Kind {
-	case wire.Get, wire.Write, wire.Count, wire.CountBy, wire.List, wire.ListBy, wire.Search, wire.Changes:
-		select {
-		case conn.Slots <- struct{}{}:
-		case <-conn.Done:
-			return false
-		}
-	}
-
-	return true
-}
-
 // dispatch passes on a valid frame other than a ping. If the frame is for a replica, dispatch returns it as an event,
 // which the caller sends with the next batch. Otherwise it returns nil.
 //
@@ -46,10 +31,13 @@ func dispatch(wiring *bus.Wiring, from bus.Caller, m *wire.Message) *replica.Eve
 		e.Deadline = m.Deadline
 		e.Change = peer.ChangeOf(m)
 		e.Change.Fields = fieldsForVersion(m.Fields, conn.Codec.Version())
-		if !mustReserveFor(node, conn, m.Op) {
-			return e
+		if mustReserveFor(node, conn, m.Op) {
+			// A gateway reserves a write's unique values before it sends the write. One that predates unique
+			// constraints cannot, so this node does, which means waiting for other shards.
+			go writeForOldGateway(wiring, from, e)
+			return nil
 		}
-		go writeForOldGateway(wiring, from, e)
+		return e
 
 	// These wait for replicas or for the disk, which must not delay the connection's other requests.
 	case wire.Count:
@@ -92,7 +80,7 @@ func requestEvent(kind replica.EventKind, from bus.Caller, m *wire.Message) *rep
 
 // replicationEvent returns the event for a replication frame. The replica responds on the connection, not to a request.
 func replicationEvent(conn *bus.Conn, m *wire.Message) *replica.Event {
-	e := &replica.Event{Shard: int(m.Shard), Epoch: m.Epoch, LSN: m.LSN, Caller: conn, Relayed: true}
+	e := &replica.Event{Shard: int(m.Shard), Epoch: m.Epoch, LSN: m.LSN, Caller: conn}
 
 	switch m.Kind {
 	// From a leader to its backup.

@@ -167,3 +167,18 @@ func awaitResponses(conn *bus.Conn) {
 		}
 	}
 }
+
+// admitFrame applies back-pressure. A client's request takes a slot of conn.Slots, and keeps it until its response is
+// sent, so reading stops while too many requests are in flight. It returns false if the connection ends meanwhile.
+func admitFrame(conn *bus.Conn, m *wire.Message) bool {
+	switch m.Kind {
+	case wire.Get, wire.Write, wire.Count, wire.CountBy, wire.List, wire.ListBy, wire.Search, wire.Changes:
+		select {
+		case conn.Slots <- struct{}{}:
+		case <-conn.Done:
+			return false
+		}
+	}
+
+	return true
+}
