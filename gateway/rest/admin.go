@@ -60,9 +60,9 @@ func changeNodes(service *Service, c *call) response {
 		return problem(api.CodeInvalidParameter, "invalid change of nodes", invalid...)
 	}
 
-	c.bodyID = request.Arguments
+	c.auditID = request.Arguments
 	if request.DryRun {
-		c.bodyID = "DRYRUN " + request.Arguments
+		c.auditID = "DRYRUN " + request.Arguments
 	}
 
 	survey := admin.SurveyNodes(clusterOf(service), request)
@@ -114,7 +114,7 @@ func acceptLoss(service *Service, c *call) response {
 	if list := request.Shards; list != nil && (len(list) == 0 || slices.Min(list) < 0 || slices.Max(list) >= shards) {
 		return problem(api.CodeInvalidParameter, fmt.Sprintf("expected shards from 0 to %d, found %v", shards-1, list))
 	}
-	c.bodyID = fmt.Sprintf("dryRun=%t force=%t shards=%v", request.DryRun, request.Force, request.Shards)
+	c.auditID = fmt.Sprintf("dryRun=%t force=%t shards=%v", request.DryRun, request.Force, request.Shards)
 
 	survey := admin.SurveyCopies(clusterOf(service), nil)
 	if survey.Latest == nil {
@@ -124,7 +124,7 @@ func acceptLoss(service *Service, c *call) response {
 	result := admin.AcceptLoss(survey, admin.JudgeCopies(survey), *request)
 	for _, s := range result.Shards {
 		if s.Accepted {
-			c.bodyID += fmt.Sprintf(" accepted=%d", s.Shard)
+			c.auditID += fmt.Sprintf(" accepted=%d", s.Shard)
 		}
 	}
 
@@ -194,7 +194,7 @@ func changeIndex(noun, verb string) handler {
 
 		dryRun := c.query.Get("dryRun") == "true"
 		if dryRun {
-			c.bodyID = "DRYRUN " + c.pathID
+			c.auditID = "DRYRUN " + c.pathID
 		}
 
 		survey := admin.SurveyIndexes(clusterOf(service), creates, c.pathID+suffix)

@@ -238,7 +238,7 @@ func auditCall(log *AuditLog, c *call, requestID string, resp *response) {
 	}
 	if len(c.lines) == 0 {
 		if strings.TrimSuffix(c.req.URL.Path, "/") != countPath { // which is routed like a user's path
-			entry.ID = truncateID(cmp.Or(c.bodyID, c.pathID))
+			entry.ID = truncateID(cmp.Or(c.auditID, c.pathID))
 		}
 		recordAudit(log, entry)
 		return

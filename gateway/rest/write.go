@@ -38,42 +38,56 @@ var (
 type userWrite struct {
 	kind       writeKind
 	user       wire.Record
-	fields     uint8 // which fields of user to write, and what the caller may do to private attributes
-	bodyBytes  int
+	fields     uint8 // which fields of user to write: wire.HasName etc.
+	permission uint8 // what the caller may do to private attributes: wire.NoPrivate, wire.ErasesPrivate or 0
 	conditions api.Preconditions
 	key        string // the Idempotency-Key; "" if there is none
 }
 
 // writeUser handles every write of a single user: POST creates, PUT and PATCH update, and DELETE deletes.
 //
-// Each of the first four phases can reject the request. Nothing has been sent to a node by then, so such a write has
+// Each of the first five phases can reject the request. Nothing has been sent to a node by then, so such a write has
 // certainly not been executed.
 func writeUser(service *Service, c *call) response {
-	// Read the user.
-	var w userWrite
-	if rejection := readUser(service, c, &w); rejection != nil {
+	w := userWrite{kind: kindOfRequest(c.req.Method, c.pathID), permission: privateBits(c)}
+
+	// Receive the body. The deadline is counted from its end, so that a slow upload does not use it up.
+	var body []byte
+	if w.kind != deleteKind {
+		var rejection *response
+		body, rejection = readBody(userBodyLimits(service, c.req.Method), c.req)
+		if rejection != nil {
+			return *rejection
+		}
+		c.start = admission.ArrivalTime(c.peer, c.intakeWait, host.Clock())
+	}
+
+	// Parse the user. From here on, the audit log names the user of an update.
+	if rejection := parseUser(c, body, &w); rejection != nil {
 		return *rejection
 	}
 	if w.kind.op == wire.Update {
-		c.bodyID = w.user.ID // the audit log names the user of an update even if a header is invalid
+		c.auditID = w.user.ID
 	}
 
-	// Read the headers. A new user may get its id from the key, so that a retry creates the same user.
+	// Parse the headers. Only then is a new user's id certain: it may come from the key, so that a retry creates the
+	// same user.
 	var badConditions, badKey *response
 	w.conditions, badConditions = parsePreconditions(c.req.Header, api.MaxTags)
 	w.key, badKey = parseIdempotencyKey(c.req)
 	if rejection := cmp.Or(badConditions, badKey); rejection != nil {
 		return *rejection
 	}
-	if w.user.ID == "" {
-		w.user.ID = newUserID(w.key)
+	if w.kind == createKind {
+		if w.user.ID == "" {
+			w.user.ID = newUserID(w.key)
+		}
+		c.auditID = w.user.ID
 	}
-	c.bodyID = w.user.ID
 
 	// Check that the caller may write these fields, and that the request's stamp has not expired during the upload.
 	views := service.Router.Views.Load()
-	w.fields |= privateBits(c)
-	forbidden := forbiddenWrite(w.fields, &w.user, views.Private.Keys)
+	forbidden := forbiddenWrite(w.permission, &w.user, views.Private.Keys)
 	if rejection := cmp.Or(forbidden, stampProblem(c)); rejection != nil {
 		return *rejection
 	}
@@ -81,7 +95,7 @@ func writeUser(service *Service, c *call) response {
 	// Wait for admission. Each unique value that the user may gain costs a further request, which reserves it.
 	userShard, _ := shard.ShardOf(service.Router.Layout, w.user.ID)
 	reservations := unique.MostGained(views.Constraints.List, (*shard.Record)(&w.user))
-	ticket := admit.WithRequests(ticketFor(service, c, admit.Write, userShard, w.bodyBytes), reservations)
+	ticket := admit.WithRequests(ticketFor(service, c, admit.Write, userShard, len(body)), reservations)
 	if !admission.Enter(service.Gate, &c.pass, ticket, c.req) {
 		return *rejectionFor(&c.pass)
 	}
@@ -102,10 +116,18 @@ func writeUser(service *Service, c *call) response {
 	return resp
 }
 
-// readUser fills in a write's kind, user, fields and size, from the request's method, path and body. It returns the
-// response to an invalid request, or nil.
-func readUser(service *Service, c *call, w *userWrite) *response {
-	w.kind = kindOfRequest(c.req.Method, c.pathID)
+// userBodyLimits returns the limits on a body that has one user.
+func userBodyLimits(service *Service, method string) bodyLimits {
+	limits := bodyLimits{mediaType: jsonType, maxBytes: api.MaxBodyBytes, large: service.bodies}
+	if method == http.MethodPatch {
+		limits.mediaType = mergePatchType
+	}
+	return limits
+}
+
+// parseUser fills in a write's user and fields from the request's path and body. It returns the response to an invalid
+// request, or nil.
+func parseUser(c *call, body []byte, w *userWrite) *response {
 	if w.kind == deleteKind {
 		w.user.ID = c.pathID
 		if err := shard.CheckID(c.pathID); err != nil && !shard.IsLegacyID(c.pathID) {
@@ -113,17 +135,6 @@ func readUser(service *Service, c *call, w *userWrite) *response {
 		}
 		return nil
 	}
-
-	limits := bodyLimits{mediaType: jsonType, maxBytes: api.MaxBodyBytes, large: service.bodies}
-	if c.req.Method == http.MethodPatch {
-		limits.mediaType = mergePatchType
-	}
-	body, rejection := readBody(limits, c.req)
-	if rejection != nil {
-		return rejection
-	}
-	w.bodyBytes = len(body)
-	c.start = admission.ArrivalTime(c.peer, c.intakeWait, host.Clock()) // the upload is not part of the deadline
 
 	user, present, badFields, err := api.DecodeUser(&c.decoder, body, w.kind.required)
 	if err != nil {
@@ -139,7 +150,7 @@ func readUser(service *Service, c *call, w *userWrite) *response {
 	return userProblem(c.req.Method, badFields, err)
 }
 
-// kindOfRequest returns the kind of write that a request stands for.
+// kindOfRequest returns the kind of write that a request stands for. No other methods are routed to writeUser.
 func kindOfRequest(method, pathID string) writeKind {
 	switch method {
 	case http.MethodPost:
@@ -151,8 +162,10 @@ func kindOfRequest(method, pathID string) writeKind {
 		return patchKind
 	case http.MethodPatch:
 		return patchKind
+	case http.MethodDelete:
+		return deleteKind
 	}
-	return deleteKind
+	panic("no kind of write for the method " + method)
 }
 
 // checkPathID validates the id in the path of an update. The body may repeat that id, so that a client can send back
@@ -168,12 +181,12 @@ func checkPathID(pathID, bodyID string) []api.FieldError {
 }
 
 // userProblem turns the results of api.DecodeUser into a problem. It returns nil for a valid user.
-func userProblem(operation string, badFields []api.FieldError, err error) *response {
+func userProblem(method string, badFields []api.FieldError, err error) *response {
 	switch {
 	case err != nil:
 		return newProblem(api.CodeMalformed, err.Error())
 	case len(badFields) > 0:
-		return newProblem(api.CodeInvalidField, operation+": the user has invalid fields", badFields...)
+		return newProblem(api.CodeInvalidField, method+": the user has invalid fields", badFields...)
 	}
 	return nil
 }
@@ -191,7 +204,7 @@ func setOperation(op *router.Operation, w *userWrite, userShard int, requestID w
 		Shard:   uint64(userShard),
 		Request: requestID,
 		Op:      w.kind.op,
-		Fields:  w.fields,
+		Fields:  w.fields | w.permission,
 		Record:  w.user,
 	}
 }

@@ -66,7 +66,13 @@ func attemptTimeout(c *Config, op *Operation, isLate bool) time.Duration {
 		return c.Try
 	}
 
-	return max(c.Try, min(c.Try<<(2*min(op.overdue, 4)), c.MaxTry))
+	// A pace shows that the node is behind, so do not wait for a refusal, which costs it nearly as much as a write.
+	quadruplings := op.overdue
+	if op.wasPaced {
+		quadruplings++
+	}
+
+	return max(c.Try, min(c.Try<<(2*min(quadruplings, 4)), c.MaxTry))
 }
 
 // mustSettle reports whether a late write should wait for its open attempts instead of sending another. On a slow
@@ -80,21 +86,21 @@ func mustSettle(c *Config, op *Operation, now int64) bool {
 // sendAttempt queues an attempt of operation i on a connection to the node that planRetry chose. If that node already
 // has the maximum number of pending attempts, nothing is sent and the operation keeps waiting for the pending ones.
 // sendAttempt never blocks.
-func sendAttempt(router *Router, w *Wave, i int, e *event) {
+func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	op := &w.Operations[i]
 	node := op.retry.node
 	tally := &op.byNode[node]
 
-	isLate := lateness(&router.Config, op, e.now) > 0
+	isLate := lateness(&router.Config, op, p.now) > 0
 	timeout := attemptTimeout(&router.Config, op, isLate)
-	a := attempt{sent: e.now, startBy: min(e.deadline, e.now+int64(timeout-attemptMargin))}
+	a := attempt{sent: p.now, startBy: min(p.deadline, p.now+int64(timeout-attemptMargin))}
 	if tally.pending > 0 {
 		timeout = shortTimeout
 	}
 	op.retry.waiting = true
 	op.retry.due = a.sent + int64(timeout)
 	isFull := int(tally.pending) >= min(router.Config.Links, MaxAttemptsPerNode) || op.pending >= maxPendingAttempts
-	if isFull || (isLate && mustSettle(&router.Config, op, e.now)) {
+	if isFull || (isLate && mustSettle(&router.Config, op, p.now)) {
 		return
 	}
 
@@ -114,9 +120,9 @@ func sendAttempt(router *Router, w *Wave, i int, e *event) {
 	tally.sent++
 
 	to := replyTo{operation: i, step: op.step, node: node}
-	links := e.set.Nodes[node].Links
+	links := p.views.Nodes[node].Links
 	if links == nil {
-		w.replies <- reply{err: notMemberError(e.set.Nodes[node].Name), attempt: a, to: to}
+		w.replies <- reply{err: notMemberError(p.views.Nodes[node].Name), attempt: a, to: to}
 		return
 	}
 
@@ -134,37 +140,37 @@ func sendAttempt(router *Router, w *Wave, i int, e *event) {
 	}
 }
 
-// applyEvent applies an event to operation i: a response becomes its outcome. It returns why the current attempt has
-// failed, or none.
-func applyEvent(op *Operation, i int, e *event) failure {
-	isMine := isReply(e.got) && e.got.to.operation == i
+// checkAttempts takes the reply to operation i, if the pass has one, and otherwise checks for a timeout. A response
+// becomes the operation's outcome. It returns why the current attempt has failed, or none.
+func checkAttempts(op *Operation, i int, p *pass) failure {
+	isMine := isReply(p.got) && p.got.to.operation == i
 	if isMine {
 		op.pending--
 	}
-	isForThisStep := isMine && e.got.to.step == op.step
+	isForThisStep := isMine && p.got.to.step == op.step
 
 	if awaitsNestedWave(op) {
 		// The nested wave ends at the deadline too, and knows why it has missed it.
-		if isForThisStep || e.now >= e.deadline {
+		if isForThisStep || p.now >= p.deadline {
 			collectNestedWave(op)
 		}
 		return none
 	}
 	if !isForThisStep {
-		return checkTimeout(op, e)
+		return checkTimeout(op, p)
 	}
 
-	node := e.got.to.node
+	node := p.got.to.node
 	op.byNode[node].pending--
 
 	var accepted bool
-	op.open, accepted = acceptReply(op.open, e.got, writesUser(op))
+	op.open, accepted = acceptReply(op.open, p.got, writesUser(op))
 	if accepted {
-		op.Outcome = Outcome{Message: e.got.message, TagSuffix: e.got.tagSuffix, node: node}
+		op.Outcome = Outcome{Message: p.got.message, TagSuffix: p.got.tagSuffix, node: node}
 		return none
 	}
 
-	kind, cause := classifyReply(e.got, e.set.Nodes[node].Name)
+	kind, cause := classifyReply(p.got, p.views.Nodes[node].Name)
 	return recordFailure(op, kind, cause, node)
 }
 
@@ -254,17 +260,17 @@ func isMoreInformative(kind, earlier failure) bool {
 
 // checkTimeout returns timedOut if the current attempt has run out of time, and records that. If the gateway itself has
 // stalled, however, the response may be waiting unread in a socket, so the attempt is extended instead.
-func checkTimeout(op *Operation, e *event) failure {
+func checkTimeout(op *Operation, p *pass) failure {
 	// The request's deadline may pass before the attempt's own timeout, which is no sign that the node is at fault. So
 	// it counts only if the operation has no better error to report.
 	noBetterError := op.reported == none || op.reported == notLeader
-	expired := e.now >= op.retry.due || (e.now >= e.deadline && noBetterError)
+	expired := p.now >= op.retry.due || (p.now >= p.deadline && noBetterError)
 	if !op.retry.waiting || !expired {
 		return none
 	}
 
-	node := e.set.Nodes[op.retry.node].Name
-	if e.now-min(op.retry.due, e.deadline) < int64(stalledAfter) {
+	node := p.views.Nodes[op.retry.node].Name
+	if p.now-min(op.retry.due, p.deadline) < int64(stalledAfter) {
 		op.timing.LastError = timeoutError(node)
 		op.reported = timedOut
 		return timedOut
@@ -273,6 +279,6 @@ func checkTimeout(op *Operation, e *event) failure {
 	if op.reported == none {
 		op.timing.LastError = stalledError(node)
 	}
-	op.retry.due = e.now + int64(shortTimeout)
+	op.retry.due = p.now + int64(shortTimeout)
 	return none
 }

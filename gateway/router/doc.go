@@ -36,7 +36,7 @@
 //
 // The gateway starts with the views of a new cluster. Each node sends its views after the handshake and after every
 // change, and for each shard the highest epoch wins. Stale views are harmless: a replica that is not the leader
-// forwards the request or rejects it, and the gateway then tries the other replica. A gateway that is cut off from a
+// forwards the request or refuses it, and the gateway then tries the other replica. A gateway that is cut off from a
 // leader is therefore still served, through the backup.
 //
 // A dead leader is replaced in about 150 ms, within the [Budget] of the requests that were waiting for it:
@@ -44,7 +44,7 @@
 //	ms    leader   backup       gateway
 //	0     dies                  the connection breaks, or the attempt times out after 50 ms
 //	50             forwards     tries the backup, then both replicas in turn, with pauses of 5 to 15 ms
-//	               or rejects
+//	               or refuses
 //	90                          no pong: closes its connections to the leader and fails their pending attempts
 //	150            takes over   receives the new view and immediately tries the new leader
 //	152            responds     has the outcome; all attempts used the same request id

@@ -15,18 +15,27 @@ type nestedWave struct {
 	ended  []Operation      // as received from result
 }
 
+// nesting is what a nested wave knows about the operation that it serves.
+type nesting struct {
+	nested bool
+
+	// bypassed has a bit for each leader whose backup has answered an earlier request of that operation. The nested
+	// wave tries that backup first, which saves a timeout.
+	bypassed uint64
+}
+
 // startNestedWave sends the requests of operation i's current step, after their pause. The step has no attempts of its
 // own, so its only reply is the one that announces the result.
-func startNestedWave(router *Router, w *Wave, i int, next unique.Next, e *event) {
+func startNestedWave(router *Router, w *Wave, i int, next unique.Next, p *pass) {
 	op := &w.Operations[i]
 	result := make(chan []Operation, 1)
 	op.unique.nested.result = result
 	op.pending++
 
-	// The goroutine must not read op or e, which Do goes on changing.
+	// The goroutine must not read op or p, which Do goes on changing.
 	to := replyTo{operation: i, step: op.step}
 	bypassed := op.unique.bypassed
-	began, deadline := op.timing.Start, e.deadline
+	began, deadline := op.timing.Start, p.deadline
 	go func() {
 		if next.Pause > 0 {
 			host.Await(w.Cancel, time.Duration(min(next.Pause, deadline-host.Clock())))
@@ -36,8 +45,7 @@ func startNestedWave(router *Router, w *Wave, i int, next unique.Next, e *event)
 		inner.Cancel = w.Cancel
 		inner.Expires = deadline
 		inner.HasLeft = w.HasLeft
-		inner.nested = true
-		inner.bypassed = bypassed
+		inner.nesting = nesting{nested: true, bypassed: bypassed}
 		for j, r := range next.Requests {
 			inner.Operations[j].Message = *peer.RequestFrame(r.Shard, &r.Change)
 		}

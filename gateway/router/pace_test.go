@@ -19,7 +19,7 @@ func TestPacingDelaysNeitherOtherNodesNorFailover(t *testing.T) {
 	now := host.Clock() + 1
 	ops := []Operation{{}, {Message: wire.Message{Shard: 1}}}
 	for i := range ops {
-		startOperation(&Wave{}, &ops[i], now, &event{set: set, now: now})
+		startOperation(&Wave{}, &ops[i], now, &pass{views: set, now: now})
 	}
 	if wait := ops[0].retry.due - now; wait <= 0 {
 		t.Errorf("the attempt at the overloaded node waits %d ns, want a pause", wait)

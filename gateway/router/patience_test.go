@@ -21,22 +21,22 @@ func patientConfig() Config {
 		MaxTry: time.Second, Links: 2}
 }
 
-// pendingWrite returns a wave with a write that began at 0, and an event for it. The nodes have no links.
-func pendingWrite(now int64) (*Wave, *event) {
-	e := &event{now: now, deadline: int64(5 * time.Second),
-		set: &ViewSet{Views: []shard.View{{Leader: 0, Backup: 1, InSync: true}}, Nodes: make([]Node, 2)}}
+// pendingWrite returns a wave with a write that began at 0, and a pass of Do for it. The nodes have no links.
+func pendingWrite(now int64) (*Wave, *pass) {
+	p := &pass{now: now, deadline: int64(5 * time.Second),
+		views: &ViewSet{Views: []shard.View{{Leader: 0, Backup: 1, InSync: true}}, Nodes: make([]Node, 2)}}
 	w := NextWave(nil, 1)
 	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: wire.Delete}
-	startOperation(w, &w.Operations[0], 0, e)
+	startOperation(w, &w.Operations[0], 0, p)
 
-	return w, e
+	return w, p
 }
 
 func TestOnlyALateWriteGetsLongerToStart(t *testing.T) {
 	for now, want := range map[int64]time.Duration{onTime: 50 * time.Millisecond, late: time.Second} {
-		w, e := pendingWrite(now)
+		w, p := pendingWrite(now)
 		w.Operations[0].overdue = 9
-		sendAttempt(&Router{Config: patientConfig()}, w, 0, e)
+		sendAttempt(&Router{Config: patientConfig()}, w, 0, p)
 
 		if got := time.Duration(w.Operations[0].open[0].startBy - now); got != want-attemptMargin {
 			t.Errorf("at %v: got %v, want %v", time.Duration(now), got, want-attemptMargin)
@@ -54,12 +54,12 @@ func TestALateRejectionWaitsForTheOpenAttempts(t *testing.T) {
 		"late":                   {now: late, age: 1, wantsMore: false},
 		"the attempt is expired": {now: late, age: int64(time.Second), wantsMore: true},
 	} {
-		w, e := pendingWrite(c.now)
+		w, p := pendingWrite(c.now)
 		op := &w.Operations[0]
 		op.open = []attempt{{sent: c.now - c.age}}
 		op.pending = 1
 		recordFailure(op, ambiguous, errUnfinished, 0)
-		sendAttempt(&Router{Config: patientConfig()}, w, 0, e)
+		sendAttempt(&Router{Config: patientConfig()}, w, 0, p)
 
 		if sent := op.pending > 1; sent != c.wantsMore {
 			t.Errorf("%s: sent another attempt: got %t, want %t", name, sent, c.wantsMore)
@@ -69,8 +69,8 @@ func TestALateRejectionWaitsForTheOpenAttempts(t *testing.T) {
 
 func TestALateRequestPausesLonger(t *testing.T) {
 	for now, want := range map[int64]time.Duration{onTime: unavailablePause, late: unavailablePause + maxLatePause} {
-		w, e := pendingWrite(now)
-		scheduleOrGiveUp(&Router{Config: patientConfig()}, &w.Operations[0], unavailable, false, e)
+		w, p := pendingWrite(now)
+		scheduleOrGiveUp(&Router{Config: patientConfig()}, &w.Operations[0], unavailable, false, p)
 
 		if got := time.Duration(w.Operations[0].retry.due - now); got != want {
 			t.Errorf("at %v: got a pause of %v, want %v", time.Duration(now), got, want)
@@ -80,8 +80,8 @@ func TestALateRequestPausesLonger(t *testing.T) {
 
 func TestADiskErrorEndsARequestOnlyAfterASlowTakeover(t *testing.T) {
 	for now, want := range map[int64]error{onTime: nil, int64(time.Second): nil, late: ErrUnavailable} {
-		w, e := pendingWrite(now)
-		scheduleOrGiveUp(&Router{Config: patientConfig()}, &w.Operations[0], diskError, false, e)
+		w, p := pendingWrite(now)
+		scheduleOrGiveUp(&Router{Config: patientConfig()}, &w.Operations[0], diskError, false, p)
 
 		if got := w.Operations[0].Outcome.Err; !errors.Is(got, want) {
 			t.Errorf("at %v: got %v, want %v", time.Duration(now), got, want)

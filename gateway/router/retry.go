@@ -47,7 +47,7 @@ var retryableCodes = map[wire.Code]failure{
 }
 
 // failures says what each kind of failure implies. notLeader and unavailable leave a write uncertain: a replaced leader
-// rejects its pending writes, although the new leader may already have stored them.
+// refuses its pending writes, although the new leader may already have stored them.
 var failures = map[failure]struct {
 	phase       string // the name of the attempt's Phase, which includes the pause before the next attempt
 	notExecuted bool   // the attempt certainly did not execute its write
@@ -98,31 +98,31 @@ type retryState struct {
 	persistent   int     // the number of consecutive persistent failures; 2 means that both replicas had one
 }
 
-// needsBudget reports whether the next attempt is a retry at a slow or busy node, which the retry budget limits. That
-// does not delay failover, because a dead node is detected by its broken connection. A backup that is out of sync has
-// probably hung, so going back from it to the leader is a failover too.
-func needsBudget(retry *retryState, failed failure, e *event) bool {
+// needsRetryBudget reports whether the next attempt is a retry at a slow or busy node, which the retry budget limits.
+// That does not delay failover, because a dead node is detected by its broken connection. A backup that is out of sync
+// has probably hung, so going back from it to the leader is a failover too.
+func needsRetryBudget(retry *retryState, failed failure, p *pass) bool {
 	isAtLostBackup := !retry.view.InSync && retry.node != retry.view.Leader
-	return failed == busy || (failed == timedOut && e.now < e.deadline && !isAtLostBackup)
+	return failed == busy || (failed == timedOut && p.now < p.deadline && !isAtLostBackup)
 }
 
 // scheduleOrGiveUp plans an operation's next attempt, which comes later if it is over the retry budget. It fails the
 // operation at the deadline, or earlier if both replicas have long been unreachable or unable to serve.
-func scheduleOrGiveUp(router *Router, op *Operation, failed failure, overBudget bool, e *event) {
+func scheduleOrGiveUp(router *Router, op *Operation, failed failure, overBudget bool, p *pass) {
 	if failed == timedOut && overBudget {
 		failed = none
-		op.retry.due = e.now + int64(router.Config.Try)
+		op.retry.due = p.now + int64(router.Config.Try)
 	}
-	op.retry = planRetry(op.retry, e.set.Views[op.request.Shard], failed, e.now)
+	op.retry = planRetry(op.retry, p.views.Views[op.request.Shard], failed, p.now)
 	if failed == overdue {
-		op.retry.due = pacedTime(&e.set.Nodes[op.retry.node], op.retry.due)
+		op.retry.due = pacedTime(&p.views.Nodes[op.retry.node], op.retry.due)
 	}
 	if failed == busy && overBudget {
 		op.retry.due += int64(busyBackoff)
 	}
 
-	late := lateness(&router.Config, op, e.now)
-	if late > 0 && failures[failed].polls && op.retry.due > e.now {
+	late := lateness(&router.Config, op, p.now)
+	if late > 0 && failures[failed].polls && op.retry.due > p.now {
 		op.retry.due += int64(min(late/latePauseDivisor, maxLatePause))
 	}
 
@@ -130,8 +130,8 @@ func scheduleOrGiveUp(router *Router, op *Operation, failed failure, overBudget 
 	// no other disk can help, and the waiting writes would crowd out a gateway's reads.
 	isLateAtGateway := late > 0 && !router.Config.Paced
 	diskStillFails := failed == diskError && isLateAtGateway &&
-		time.Duration(e.now-op.timing.Start) > shard.StuckFor+slackFactor*Slack(e.set.Nodes)
-	if expired := e.now >= e.deadline; expired || diskStillFails || op.retry.persistent >= replicasPerShard {
+		time.Duration(p.now-op.timing.Start) > shard.StuckFor+slackFactor*Slack(p.views.Nodes)
+	if expired := p.now >= p.deadline; expired || diskStillFails || op.retry.persistent >= replicasPerShard {
 		op.Outcome.Err = FailureError(expired, op.timing.LastError)
 	}
 }

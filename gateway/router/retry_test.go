@@ -14,7 +14,7 @@ func TestStalledGatewayDoesNotBlameNode(t *testing.T) {
 	for lateBy, want := range map[time.Duration]failure{time.Millisecond: timedOut, stalledAfter: none} {
 		q := &Operation{}
 		q.retry = retryState{waiting: true, due: due}
-		got := checkTimeout(q, &event{set: &ViewSet{Nodes: make([]Node, 1)}, now: due + int64(lateBy), deadline: until})
+		got := checkTimeout(q, &pass{views: &ViewSet{Nodes: make([]Node, 1)}, now: due + int64(lateBy), deadline: until})
 		if got != want {
 			t.Errorf("timer late by %v: got failure %q, want %q", lateBy, got, want)
 		}

@@ -11,6 +11,12 @@ import (
 	"tandem/wire/peer"
 )
 
+// steps tracks the steps of an operation that involves a unique value.
+type steps struct {
+	unique *uniqueJob // chooses the steps
+	step   int        // the number of the current step, from 1
+}
+
 // uniqueJob is the state of an operation that takes several steps because of a unique constraint. The state machine in
 // job chooses the requests of each step from the responses to the previous one.
 type uniqueJob struct {
@@ -63,7 +69,7 @@ func hasStepResponse(op *Operation) bool {
 
 // takeStep passes the responses to operation i's last step, if any, to its job. It then either schedules the job's next
 // step, or leaves the job's result in the operation's Outcome.
-func takeStep(router *Router, w *Wave, i int, e *event) {
+func takeStep(router *Router, w *Wave, i int, p *pass) {
 	op := &w.Operations[i]
 	if op.unique == nil {
 		op.unique = &uniqueJob{job: unique.Written(op.Message.Record.ID)}
@@ -84,7 +90,7 @@ func takeStep(router *Router, w *Wave, i int, e *event) {
 	}
 
 	var next unique.Next
-	known := unique.Known{Constraints: &e.set.Constraints, Views: e.set.Views, Took: timeTaken(answered, e.now)}
+	known := unique.Known{Constraints: &p.views.Constraints, Views: p.views.Views, Took: timeTaken(answered, p.now)}
 	u.job, next = unique.Step(u.job, known, replies)
 	if isDone := next.Kind == 0; isDone {
 		if response == nil {
@@ -98,16 +104,16 @@ func takeStep(router *Router, w *Wave, i int, e *event) {
 
 	// The previous step is settled. Its attempts that are still pending count only against maxPendingAttempts.
 	first := &next.Requests[0]
-	view := e.set.Views[first.Shard]
+	view := p.views.Views[first.Shard]
 	op.step++
 	op.stepProgress = stepProgress{request: op.request, open: op.open[:0]}
-	op.retry = retryState{view: view, node: unique.FirstNode(view, u.bypassed), due: e.now + next.Pause}
+	op.retry = retryState{view: view, node: unique.FirstNode(view, u.bypassed), due: p.now + next.Pause}
 	op.timing.LastError = errUnfinished
 	op.Outcome = Outcome{}
 
 	switch {
-	case len(next.Requests) > 1 && e.now < e.deadline: // otherwise Do gives up before it sends anything
-		startNestedWave(router, w, i, next, e)
+	case len(next.Requests) > 1 && p.now < p.deadline: // otherwise Do gives up before it sends anything
+		startNestedWave(router, w, i, next, p)
 	case next.Kind == unique.WriteUser:
 		op.request = new(op.Message)
 		op.request.Revision = first.Change.Revision

@@ -275,10 +275,10 @@ func TestLaterStepsBypassASilentLeader(t *testing.T) {
 		w := &Wave{Operations: []Operation{lookUpEmail("ada@example.org")}}
 		op := &w.Operations[0]
 		op.unique = uniqueJobFor(op, set)
-		takeStep(nil, w, 0, &event{set: set})
+		takeStep(nil, w, 0, &pass{views: set})
 
 		op.Outcome = Outcome{Message: &wire.Message{Result: wire.Found, Record: wire.Record{Name: "ada"}}, node: answered}
-		if takeStep(nil, w, 0, &event{set: set, now: 1}); op.retry.node != answered {
+		if takeStep(nil, w, 0, &pass{views: set, now: 1}); op.retry.node != answered {
 			t.Errorf("node %d answered the first step, but the second goes to node %d", answered, op.retry.node)
 		}
 	}

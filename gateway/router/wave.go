@@ -11,12 +11,19 @@ import (
 	"tandem/wire/host"
 )
 
-// This file runs gets and writes. It has three terms:
+// This file runs gets and writes.
 //
 //   - An operation is one get or write.
 //   - An attempt is one transmission of an operation to a node. Each attempt gets exactly one reply from its link: the
 //     node's response, or an error. The attempt is pending until then, even if it has timed out.
 //   - A wave is a set of operations that one goroutine runs concurrently. Most waves have only one.
+//
+// Two things hold attempts back under overload. The retry budget limits the rate of retries at slow or busy nodes. A
+// pace spaces out the attempts at a node that has not started earlier ones in time.
+//
+// An operation that involves a unique value takes several steps, such as reserving the value and then writing the user.
+// Each step has its own request and attempts. A step with several requests runs them as a nested wave. Other operations
+// have no steps, so you can skip both at first.
 
 // Wave holds the operations for a call of Do. Create it with NextWave.
 type Wave struct {
@@ -24,22 +31,15 @@ type Wave struct {
 	Cancel     <-chan struct{} // if it is closed, Do acts as if the deadline had passed; may be nil
 	Expires    int64           // if not 0, the deadline is no later than this
 
-	// HasLeft, if not nil, reports whether the client has stopped waiting. Its write could then undo its next one, so
-	// Do acts as if the deadline had passed. It asks only after Budget, which spares ordinary requests a system call,
-	// and serves clients that close their side after sending.
+	// HasLeft, if not nil, reports whether the client has stopped waiting. A client that gave up may have sent a newer
+	// write, which a retry of this one would overwrite, so Do then acts as if the deadline had passed.
 	HasLeft func() bool
 
 	replies chan reply // has room for every reply that can be pending, so links never block
 	timer   *time.Timer
 	shared  bool // a link or a Timing still refers to this wave, so it must not be reused
 
-	// A nested wave sends several requests on behalf of one operation of another wave, such as the reservations of a
-	// user's unique values.
-	nested bool
-
-	// bypassed has a bit for each leader whose backup has answered an earlier request of that operation. The nested
-	// wave tries that backup first, which saves a timeout.
-	bypassed uint64
+	nesting // zero unless the wave is nested
 }
 
 // Operation is a get or a write. The caller sets Message and Conditions, and Do sets Outcome. Message and Conditions
@@ -53,17 +53,15 @@ type Operation struct {
 
 // progress is the part of an Operation that Do resets and updates.
 type progress struct {
-	// Most operations send only their Message. One that involves a unique value takes several steps, such as reserving
-	// the value and then writing the user. Each step has its own request, and its own attempts.
-	unique       *uniqueJob // chooses the steps; nil for other operations
-	step         int        // the number of the current step, from 1; 0 for other operations
-	stepProgress            // the current request and its attempts
+	steps        // zero unless the operation involves a unique value
+	stepProgress // the current request and its attempts
 
 	// The following fields cover all steps.
-	pending int // the number of replies that are still to come
-	retries int // the number of attempts that were not the first of their step
-	overdue int // the number of attempts that a node could not start in time
-	timing  Timing
+	pending  int  // the number of replies that are still to come
+	retries  int  // the number of attempts that were not the first of their step
+	overdue  int  // the number of attempts that a node could not start in time
+	wasPaced bool // the leader's pace was in force when the operation started
+	timing   Timing
 
 	Outcome Outcome
 }
@@ -94,23 +92,27 @@ func NextWave(last *Wave, n int) *Wave {
 	return &Wave{
 		Operations: make([]Operation, n),
 		replies:    make(chan reply, n*repliesPerOperation),
-		timer:      time.NewTimer(time.Hour), // awaitEvent sets it before it waits
+		timer:      time.NewTimer(time.Hour), // awaitNextPass sets it before it waits
 	}
 }
 
-// event is what Do last woke up for: its start, a reply, the timer, new views or a cancellation.
-type event struct {
-	got      reply // zero unless the event is a reply
-	from, to int   // the event can affect only Operations[from:to]
+// pass is what Do knows during one pass through its loop. The first pass begins at once, and each later one after a
+// reply, the timer, new views or a cancellation.
+type pass struct {
+	got      reply // zero unless a reply began the pass
+	from, to int   // the pass examines only Operations[from:to]
 
-	set      *ViewSet // the views at the time now
 	now      int64
-	deadline int64 // of all operations; a cancellation brings it forward
+	views    *ViewSet // as of now
+	deadline int64    // of all operations; it is brought forward if the caller gives up
+}
 
+// alarm says when the wave's timer must begin the next pass.
+type alarm struct {
 	// No operation needs attention before wakeAt, unless a reply or a new view arrives. It only moves later when all
 	// operations are examined again, so the timer may fire early, but never late.
 	wakeAt  int64
-	timerAt int64 // the time that the wave's timer is set to; 0 if it must be set again
+	timerAt int64 // the time that the timer is set to; 0 if it must be set again
 }
 
 // Do runs the operations of a wave and returns them with their outcomes. The deadline is began + Config.Deadline; if it
@@ -119,9 +121,9 @@ type event struct {
 // An ordinary operation passes through the loop twice. The first pass sends an attempt to the leader of its shard, and
 // the second takes the response as its outcome.
 //
-// After a broken connection, a timeout or a temporary rejection, the operation is sent again, usually to the other
-// replica. All attempts have the same request id, so a write is applied at most once, and a late response to an earlier
-// attempt can still finish the operation.
+// After a broken connection, a timeout or a refusal, the operation is sent again, usually to the other replica. All
+// attempts have the same request id, so a write is applied at most once, and a late response to an earlier attempt can
+// still finish the operation.
 //
 // A write that gives a user a unique value also reserves it, and may end in wire.Taken or wire.NotString. ReplyOf then
 // names the field.
@@ -129,14 +131,15 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 	defer w.timer.Stop()
 
 	deadline := min(began+int64(router.Config.Deadline), cmp.Or(w.Expires, math.MaxInt64))
-	e := event{to: len(w.Operations), set: router.Views.Load(), now: host.Clock(), deadline: deadline, wakeAt: deadline}
+	p := pass{to: len(w.Operations), views: router.Views.Load(), now: host.Clock(), deadline: deadline}
+	next := alarm{wakeAt: deadline}
 
 	unfinished := 0
 	for i := range w.Operations {
 		op := &w.Operations[i]
-		startOperation(w, op, began, &e)
-		if op.unique != nil {
-			takeStep(router, w, i, &e)
+		startOperation(w, op, began, &p)
+		if op.unique != nil { // choose its first step
+			takeStep(router, w, i, &p)
 		}
 		if !hasOutcome(op) { // a lookup fails immediately if its constraint is not verified
 			unfinished++
@@ -144,22 +147,24 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 	}
 
 	for {
-		isSlow := e.now-began > int64(Budget)
+		// Ask whether the client has left only after Budget, the time that a request may normally take. That spares
+		// ordinary requests a system call, and serves clients that close their side after sending.
+		isSlow := p.now-began > int64(Budget)
 		if isSlow && w.HasLeft != nil && w.HasLeft() {
-			e.deadline = min(e.deadline, e.now)
-			e.from, e.to = 0, len(w.Operations)
+			p.deadline = min(p.deadline, p.now)
+			p.from, p.to = 0, len(w.Operations)
 		}
 
-		for i := e.from; i < e.to; i++ {
+		for i := p.from; i < p.to; i++ {
 			op := &w.Operations[i]
 			if hasOutcome(op) {
 				continue
 			}
 
 			// Learn what has happened. The response to a step is not the outcome yet: it leads to the next step.
-			failed := applyEvent(op, i, &e)
+			failed := checkAttempts(op, i, &p)
 			if hasStepResponse(op) {
-				takeStep(router, w, i, &e)
+				takeStep(router, w, i, &p)
 			}
 			if awaitsNestedWave(op) { // which makes its own attempts
 				continue
@@ -167,95 +172,93 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 
 			// Without a response, decide where and when to try next, if at all.
 			if !hasOutcome(op) {
-				overBudget := needsBudget(&op.retry, failed, &e) && !router.gate.AllowRetry()
-				scheduleOrGiveUp(router, op, failed, overBudget, &e)
+				overRetryBudget := needsRetryBudget(&op.retry, failed, &p) && !router.gate.AllowRetry()
+				scheduleOrGiveUp(router, op, failed, overRetryBudget, &p)
 			}
 
 			// Finish, or send the attempt that is due.
 			if hasOutcome(op) {
-				finishOperation(router, w, op, &e)
+				finishOperation(router, w, op, &p)
 				unfinished--
 				continue
 			}
-			if !op.retry.waiting && op.retry.due <= e.now {
-				sendAttempt(router, w, i, &e)
+			if !op.retry.waiting && op.retry.due <= p.now {
+				sendAttempt(router, w, i, &p)
 			}
-			e.wakeAt = min(e.wakeAt, op.retry.due)
+			next.wakeAt = min(next.wakeAt, op.retry.due)
 		}
 
 		if unfinished == 0 {
 			return w.Operations
 		}
-		awaitEvent(router, w, &e)
+		awaitNextPass(router, w, &p, &next)
 	}
 }
 
 // startOperation clears the state left by an earlier use of the wave, and schedules an operation's first attempt at
 // the leader of its shard.
-func startOperation(w *Wave, op *Operation, began int64, e *event) {
-	view := e.set.Views[op.Message.Shard]
+func startOperation(w *Wave, op *Operation, began int64, p *pass) {
+	view := p.views.Views[op.Message.Shard]
 	op.progress = progress{
-		unique: uniqueJobFor(op, e.set),
+		steps: steps{unique: uniqueJobFor(op, p.views)},
 		stepProgress: stepProgress{
 			request: &op.Message,
-			retry:   retryState{view: view, node: view.Leader, due: e.now},
+			retry:   retryState{view: view, node: view.Leader, due: p.now},
 			open:    op.open[:0],
 		},
 		timing: Timing{Message: &op.Message, Start: began, LastError: ErrNotAttempted},
 	}
 
-	// Attempts at an overloaded leader are spaced out. A new view ends that pause like any other, so it does not delay
-	// failover. The attempt also gets longer to start, since a refusal costs the node nearly as much as a write.
-	if due := pacedTime(&e.set.Nodes[view.Leader], e.now); due > e.now {
+	// Wait for the leader's pace, if any. A new view ends that pause like any other, so it does not delay failover.
+	if due := pacedTime(&p.views.Nodes[view.Leader], p.now); due > p.now {
 		op.retry.due = due
-		op.overdue = 1
+		op.wasPaced = true
 	}
 
 	if w.nested { // its operation has already waited for the pace
 		op.retry.node = unique.FirstNode(view, w.bypassed)
-		op.retry.due = e.now
+		op.retry.due = p.now
 	}
 }
 
-// awaitEvent waits for the next event, and stores it in e.
-func awaitEvent(router *Router, w *Wave, e *event) {
-	if e.wakeAt != e.timerAt {
-		w.timer.Reset(time.Duration(e.wakeAt - e.now))
-		e.timerAt = e.wakeAt
+// awaitNextPass waits for a reply, the alarm, new views or a cancellation, and makes p the pass that follows.
+func awaitNextPass(router *Router, w *Wave, p *pass, next *alarm) {
+	if next.wakeAt != next.timerAt {
+		w.timer.Reset(time.Duration(next.wakeAt - p.now))
+		next.timerAt = next.wakeAt
 	}
 
-	changed := e.set.Changed
+	changed := p.views.Changed
 	if len(w.replies) > 0 { // a reply takes priority over the timer, so that its attempt does not count as timed out
-		e.got = <-w.replies
+		p.got = <-w.replies
 	} else {
-		e.got = reply{}
+		p.got = reply{}
 		select {
-		case e.got = <-w.replies:
+		case p.got = <-w.replies:
 		case <-w.timer.C:
 		case <-changed:
 		case <-w.Cancel:
 		}
 	}
 
-	e.set = router.Views.Load()
-	e.now = host.Clock()
-	if !isReply(e.got) && host.IsClosed(w.Cancel) {
-		e.deadline = e.now
+	p.views = router.Views.Load()
+	p.now = host.Clock()
+	if !isReply(p.got) && host.IsClosed(w.Cancel) {
+		p.deadline = p.now
 	}
 
 	// A reply affects one operation. Anything else may affect all of them, and each will lower wakeAt again.
-	hasSameViews := e.set.Changed == changed
-	if isReply(e.got) && hasSameViews {
-		e.from, e.to = e.got.to.operation, e.got.to.operation+1
+	hasSameViews := p.views.Changed == changed
+	if isReply(p.got) && hasSameViews {
+		p.from, p.to = p.got.to.operation, p.got.to.operation+1
 		return
 	}
-	e.from, e.to = 0, len(w.Operations)
-	e.wakeAt = e.deadline
-	e.timerAt = 0
+	p.from, p.to = 0, len(w.Operations)
+	*next = alarm{wakeAt: p.deadline}
 }
 
 // finishOperation completes the outcome of an operation that has its response or its error.
-func finishOperation(router *Router, w *Wave, op *Operation, e *event) {
+func finishOperation(router *Router, w *Wave, op *Operation, p *pass) {
 	// A write that has failed here may still have been executed, by an attempt that is pending or that ended unclearly.
 	isFailedWrite := op.Outcome.Err != nil && writesUser(op)
 	if isFailedWrite && (op.pending > 0 || op.uncertain) {
@@ -264,7 +267,7 @@ func finishOperation(router *Router, w *Wave, op *Operation, e *event) {
 
 	if !w.nested { // otherwise its attempts and its time count for the operation that it serves
 		router.metrics.Attempts(float64(countAttempts(op)))
-		op.Outcome.Timing = finishTiming(router, e.set, op, e.now)
+		op.Outcome.Timing = finishTiming(router, p.views, op, p.now)
 	}
 
 	// The link of a pending attempt may yet read the message, and will reply. A Timing points to the message too.
