@@ -65,9 +65,13 @@ func Moves(t *Topology, views []View) []Move {
 	return slices.Concat(begun, single, double)
 }
 
-// PreferredLeaders returns the node that should lead each shard. It follows the rule of PreferredLeader, but also works
-// after the nodes have changed. A shard that has to move prefers the node that keeps its replica, because only a backup
-// can be replaced.
+// PreferredLeaders returns the node that should lead each shard, given the current views. That is normally the first
+// node of the shard's target pair, with two exceptions:
+//
+//   - A node that has taken over shards from its failed predecessor in the ring hands half of its own shards to the
+//     second node. Provided that each pair has several shards, no node's load then grows by more than about half
+//     (chained declustering, ICDE 1990).
+//   - A shard that has to move prefers the node that keeps its replica, because only a backup can be replaced.
 func PreferredLeaders(l Layout, t *Topology, views []View) []int {
 	var standsIn [MaxNodes]bool // by node: it leads a shard alone, in place of that shard's preferred leader
 	for s, v := range views {

@@ -77,10 +77,7 @@ func InitialView(l Layout, s int) View {
 	return View{Epoch: InitialEpoch, Leader: first, Backup: second, InSync: true}
 }
 
-// PreferredLeader returns the node that should lead shard s, given the current views of a cluster whose nodes have
-// never changed. That is normally the first node of the shard's pair. But if that node has taken over shards from its
-// failed predecessor in the ring, it hands half of its own shards to the second node. Provided that each pair has
-// several shards, no node's load then grows by more than about half (chained declustering, ICDE 1990).
+// PreferredLeader is PreferredLeaders for one shard of a cluster whose nodes have never changed.
 func PreferredLeader(l Layout, views []View, s int) int {
 	return PreferredLeaders(l, &Topology{}, views)[s]
 }

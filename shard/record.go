@@ -24,18 +24,22 @@ type Entry struct {
 	ID, Name, Email string
 	Group           int64
 	Epoch, LSN      uint64 // the entry's position, which becomes the user's version
-	Wall            int64  // the leader's wall clock when it sequenced the write, in ms since 1970; informational only
+
+	// Wall is the leader's wall clock when it sequenced the write, in ms since 1970. It dates the write in the change
+	// feed and for the retention of events. It never orders writes.
+	Wall int64
 
 	// The fields above are stored as a msgpack array, so they must keep their order and types. The fields below came
 	// later, and stay out of that array, so that it remains the one that earlier releases have stored.
+	//
+	// Before and Replaced have the indexed values that the write replaces, so that a replica can remove their index
+	// records without reading the user. Replaced is a JSON object with an array for each index, which is empty if the
+	// value stays: {"attributes.org":["acme"],"name":[]}.
 
-	Before           Before `msgpack:"-"` // the email and group that the write replaces, for their indexes
-	Attributes       string `msgpack:"-"`
-	Created, Updated int64  `msgpack:"-"`
-
-	// Replaced has the values that the write replaces in the other indexes that the leader knew. It is a JSON object
-	// with an array for each index, which is empty if the value stays: {"attributes.org":["acme"],"name":[]}.
-	Replaced string `msgpack:"-"`
+	Before           Before `msgpack:"-"` // for the email and group indexes
+	Attributes       string `msgpack:"-"` // as in Record
+	Created, Updated int64  `msgpack:"-"` // as in Record
+	Replaced         string `msgpack:"-"` // for the other indexes that the leader knew
 }
 
 // RecordOf returns the state of the user after an entry. After a delete, only the id and the version are meaningful.

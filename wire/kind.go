@@ -3,7 +3,7 @@ package wire
 // Kind is the type of a frame, and the first element of its body.
 type Kind uint8
 
-// The frame kinds. A response repeats the id of its request; replication frames have request id 0.
+// The frame kinds. A response repeats the Message.ID of its request; replication frames have the ID 0.
 const (
 	Error       Kind = iota // a request failed, or the connection is about to be closed
 	Hello                   // opens the handshake; sent by the dialer

@@ -9,17 +9,17 @@ package wire
 type Message struct {
 	// Every frame.
 
-	ID   uint64 // the request id on this connection; a response repeats it, and other frames have 0
+	ID   uint64 // pairs a request with its response on one connection, so each attempt has its own; 0 in other frames
 	Kind Kind
 
 	// The one-byte fields. They stand together, apart from their groups, because each would be padded to eight bytes.
 
 	Code   Code   // Error, StreamError
 	Op     Op     // Write
-	Fields uint8  // Write: what to set. CountBy, ListBy, Search: what to compare. A set of HasName etc.
+	Fields uint8  // Write: what to set, and how. CountBy, ListBy, Search: what to compare. A set of HasName etc.
 	Result Result // Outcome
 	State  uint8  // LeasePing, LeasePong: the sender's health, a set of IsUnhealthy etc.
-	Phase  uint8  // Scrub: the step of the comparison, from 1 to 4
+	Phase  uint8  // Scrub: 1 reports the user count, 2 also starts a scan, 3 reports its result, 4 declines
 	More   bool   // Page, Hits, Witness: this is not the end of the list, the shard or the log
 
 	// Fields that several exchanges share.
@@ -27,12 +27,15 @@ type Message struct {
 	Shard uint64 // every frame that concerns a single shard
 	Users uint64 // Page, SnapSum, Scrub: the number of users in the shard. Hits: the number of matches
 
-	// Text is a reason in Error, StreamError and Events. It has the failing health checks in Pong, a known difference
-	// in Scrub, and the attributes' keys in Private.
+	// Error, StreamError, Events: the reason for a failure.
+	// Pong: the failing health checks.
+	// Scrub: a known difference between the replicas.
+	// Private: the keys of the private attributes.
 	Text string
 
-	// Revision increases with each change of what it describes: the unique constraints in Get, Write and Views, the
-	// private attributes in Private, and the nodes in Cluster, Hello and Welcome.
+	// Get, Write, Views: the revision of the unique constraints.
+	// Private: that of the private attributes.
+	// Cluster, Hello, Welcome: that of the list of nodes. Each revision increases with every change.
 	Revision uint64
 
 	// The handshake: Hello is answered by Welcome. Afterwards, Ping is answered by Pong.
@@ -41,16 +44,21 @@ type Message struct {
 	Clock    int64      // Welcome, Pong: when the frame was sent, in ns on the sender's boot-time clock
 	Founders []uint64   // Welcome: the stores that bootstrapped the cluster, by node; empty before that
 	Known    StoreStart // Welcome: the latest start of the dialer's store known to the cluster; zero if none
-	Reached  uint64     // Welcome: the latest checkpoint of the dialer's store known to the cluster
-	Resumed  uint64     // Welcome: the checkpoint that the sender's process began with, plus 1; 0 until it takes part
+
+	// A store counts its progress in checkpoints, and tells the cluster each one after saving it. So a store that is
+	// behind what the cluster knows of it is an old copy. The next two fields reveal that, on either side.
+
+	Reached uint64 // Welcome: the latest checkpoint that the cluster knows of the dialer's store
+	Resumed uint64 // Welcome: 1 + the checkpoint of the sender's store when it started; 0 until it takes part
 
 	// One user: Get and Write are answered by Outcome.
 
-	// Record is the user in Write and Outcome, but see NamesField. Get has only its ID. CountBy, ListBy and Search have
-	// only the Email and the Group to compare with.
+	// Write, Outcome: the user. If NamesField(Result), it has the name of a field instead.
+	// Get: only the ID.
+	// CountBy, ListBy, Search: only the Email and the Group to compare with.
 	Record Record
 
-	Request  RequestID // Write
+	Request  RequestID // Write: the same in all attempts, so that the write is applied only once
 	Deadline int64     // Write: when it expires, in ns on the receiver's boot-time clock
 	Match    Condition // Write: the precondition that the user must satisfy
 	Unless   Condition // Write: the precondition that the user must not satisfy
@@ -78,9 +86,17 @@ type Message struct {
 	// Replication: a leader opens a stream with Ask, which is answered by Position. It then sends Append to a backup, or
 	// Witness to a witness, which are answered by Stored.
 
-	Epoch     uint64  // every frame of a stream: the epoch of the view that it belongs to
-	Stream    uint64  // Ask: the dialer's number for this connection
-	LSN       uint64  // most frames of a stream: the place in the log that the comment on the Kind describes
+	Epoch  uint64 // every frame of a stream: the epoch of the view that it belongs to
+	Stream uint64 // Ask: the dialer's number for this connection
+
+	// Append: the first of the entries.
+	// Witness, Fetch: the entry before those that are sent or wanted.
+	// Position, CopyEnd, Suffix: the end of the sender's log.
+	// Stored, Copied: the last entry that the sender has synced.
+	// Applied: the last entry that the leader has applied.
+	// SnapBegin, SnapEnd, Scrub: the last write that the snapshot or comparison covers; 0 if another SnapEnd follows.
+	LSN uint64
+
 	LastEpoch uint64  // Position, CopyEnd, Witness: the epoch of the write at LSN; 0 if none, or in a continued Witness
 	Applied   uint64  // Append, Witness: the LSN up to which the leader has applied its log
 	Entries   []Entry // Append, Witness, Suffix, SnapEnd, SnapEvents; also Events
@@ -105,8 +121,8 @@ type Message struct {
 	Start       int64       // LeasePing: the sender's StoreStart.Number
 	LastEntries []LastEntry // LeasePing: where each shard's log ends; sent by a leader that has restarted
 
-	// At is when the LeasePing was sent, in ns on the pinging node's boot-time clock; the LeasePong repeats it. A gateway
-	// also sets At in each response that it receives, to when it sent the request. That value is not transmitted.
+	// LeasePing, LeasePong: when the ping was sent, in ns on the pinging node's boot-time clock.
+	// Any response, inside a gateway only: when its request was sent. The gateway sets that; it is not transmitted.
 	At int64
 
 	// The cluster state: nodes agree on it with Raft, and announce it with Views and Cluster.
