@@ -65,6 +65,7 @@ func (w *simWorld) awaitsStranded(s int) bool {
 func (w *simWorld) completePair(s int) (first, second int) {
 	if v := w.newest().Views[s]; w.isStranded(v.Backup) {
 		w.exempt(strandedBackup)
+		w.countRare(strandedWithoutViews, !w.nodes[v.Backup].replicas[s].Known)
 		return v.Leader, v.Leader
 	}
 

@@ -473,6 +473,7 @@ func (w *simWorld) complete(op *simOp, reply shard.Reply) {
 	w.recordVersion(op)
 	if w.plan.single && w.now > op.invoked+latencyBudget && w.excuseOf(op) != "" {
 		w.exempt(w.excuseOf(op))
+		w.countRare(stepsAfterStall, w.excuseOf(op) == lateSteps && w.plan.faults[0] == stall)
 	}
 	if w.injectedAt > 0 && op.respondedAt > w.injectedAt {
 		w.slowest = max(w.slowest, op.respondedAt-op.invoked)

@@ -54,9 +54,11 @@
 //
 // # Known failures
 //
-// This run fails TestSimReplay, but loses no write. A change of the protocol alters every run, so a seed that passes
+// These runs fail TestSimReplay, but lose no write. A change of the protocol alters every run, so a seed that passes
 // again proves no fix.
 //
-//   - -sim.with=healing,protocol-7 -sim.seed=607987825723234440: after four faults, a replacement waits for a nearly
-//     full node, whose own replacement is refused meanwhile. The operator of this run frees no space.
+//   - -sim.with=healing -sim.seed=819657008209647752: after four faults, a replacement waits for a nearly full node,
+//     whose own replacement is refused meanwhile. The operator of this run frees no space.
+//   - -sim.with=resize -sim.seed=184649387735964031: a write waits for a cutover and then for a stalled disk, and is
+//     late. The exemption for that misses it, because it covers only requests that the draining leader has refused.
 package sim

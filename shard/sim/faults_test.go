@@ -125,6 +125,7 @@ func (w *simWorld) atTrigger(a trigger, n, peer int) {
 		if w.injectedAt > 0 {
 			return
 		}
+		w.triggeredAt = w.now
 		if w.injectedAt = w.now; w.chance(30) { // aim at the Raft leader, which may be a third node
 			peer = shard.NodeOf(w.nodes[n].service.Lead)
 		}

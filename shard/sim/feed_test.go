@@ -56,8 +56,10 @@ func (w *simWorld) finishConsumers() {
 	}
 
 	if w.hasUnique() { // a node's job could otherwise write a reservation after a consumer has ended
+		entries := len(w.written)
 		w.until(w.now + w.plan.budget)
 		w.settle()
+		w.countRare(jobOutlastsLoad, len(w.written) > entries)
 	}
 
 	w.feedsEnding = true

@@ -259,6 +259,7 @@ func (w *simWorld) recover(n *simNode) {
 		w.counters["corruption: the Raft state"]++
 		delete(d.marks, shard.RaftShard)
 		generation := shard.GenerationOf(n.member)
+		w.countRare(displacerLosesRaft, generation == shard.Displaces)
 		next, _ := shard.NextGeneration(generation, 0) // only a new store displaces another
 		n.member = shard.MemberOf(n.member-shard.MemberOf(0, generation), next)
 		d.entries = map[string][]byte{}
@@ -290,6 +291,9 @@ func (w *simWorld) recoverDamagedLog(n *simNode) {
 			w.fail("node %d: shard %d lost writes to WAL corruption, but recovery did not report it: got LSN %d, want %d",
 				n.number, s, found.last, before.last)
 		}
+
+		hasOnlyEmptySuffix := found.suffix.Named > 0 && found.last+found.suffix.End == 0
+		w.countRare(emptySuffixReturns, hasOnlyEmptySuffix && before.suffix.Named == 0 && !w.forgetful[s])
 		before.replaceData(found)
 	}
 

@@ -101,6 +101,7 @@ func (w *simWorld) leaveCopy(n *simNode, s int, epoch uint64) {
 		empty := replica.Drop
 		if n.disk.shards[s].suffix.Named > 0 { // this fault must not also erase what the learner stores as the witness
 			empty = replica.Wipe
+			w.countRare(leftoverOnWitness, shard.IsWitness(w.newest().Views[s], n.number))
 		}
 		parts := []simPart{{shard: s, effect: replica.Effect{Kind: empty}},
 			{shard: s, effect: replica.Effect{Kind: replica.Persist, Entries: []shard.Entry{stray}}}}

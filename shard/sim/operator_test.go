@@ -168,5 +168,6 @@ func (w *simWorld) remove(n *simNode, up []bool) {
 
 	if w.begin(t, in, up) && t.Operation.Kind != shard.NoOperation {
 		w.counters["operator: extends an operation"]++
+		w.countBlocker(n, shard.Unhealed(t), up)
 	}
 }

@@ -150,6 +150,9 @@ func (w *simWorld) checkRecoveryStep(n *simNode, before, r *replica.State, out [
 			own, other := w.worthOf(n.number, s, nil), w.bestCopy(s, n.number)
 			if own.acks > other.acks && w.now <= k.struckAt+noticedWithin {
 				w.exempt(unnoticedLoss)
+				v := w.newest().Views[s]
+				bothCorrupt := w.nodes[v.Leader].disk.shards[s].corrupt && w.nodes[v.Backup].disk.shards[s].corrupt
+				w.countRare(corruptAsFormerGoes, bothCorrupt && !shard.HasRole(v, n.number))
 				k.best = other
 			} else if own.acks > other.acks {
 				w.fail("R74: node %d gives up its copy %+v of shard %d, but the best other one is %+v", n.number, own, s, other)

@@ -195,6 +195,10 @@ func (w *simWorld) onStepReply(t *simAttempt, reply shard.Reply) {
 	if leader := w.nodes[t.gate.views[step.shard].Leader].gate; reply.Result == shard.Unreserved && leader != nil {
 		step.uninformed = step.uninformed || leader.constraints.Revision < step.change.Revision // it accepts no token
 	}
+	if j.write != nil && step.change.Op == shard.Reserve && reply.Result == shard.Mismatch {
+		isOwn := slices.Equal(shard.ReservationOf(&reply.Record).Owners, []string{j.write.change.ID})
+		w.countRare(takeoverMeetsItself, isOwn && step.attempts > 1 && w.plan.single)
+	}
 	if j.write != nil && !j.write.lostRace && w.losesRace(step, reply) {
 		w.counters["unique: a write loses a race"]++
 		j.write.lostRace = true

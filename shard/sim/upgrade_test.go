@@ -73,6 +73,7 @@ func (w *simWorld) load(n *simNode) {
 		if n.maxVersion > views.InitialVersion {
 			p.Rules = maps.Clone(views.EntryRules)
 			p.Rules[entryRenew] = views.EntryRule{Since: views.InitialVersion + 1, Apply: applyRenew}
+			p.Rules[views.EntryLoss] = w.countingLosses(p.Rules[views.EntryLoss])
 		}
 		service, err := views.Load(p, w.plan.layout, timing, n.disk.savedEntries(), w.clock(n))
 		n.service = service

@@ -135,6 +135,7 @@ type simWorld struct {
 	trace            io.Writer      // nil for none
 	only             int            // the shard whose replicas' events are traced; -1 for all
 	counters         map[string]int // how often each situation occurred, for the report
+	triggeredAt      int64          // when a trigger chose to inject the fault of a single-fault run
 	injectedAt       int64          // when the fault of a single-fault run was injected
 	stalled          int64          // end of the last cluster-wide stall; requests may miss their budget until then
 	repeats          bool           // clients reuse the request ids of their earlier writes
