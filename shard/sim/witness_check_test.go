@@ -160,9 +160,11 @@ func (w *simWorld) checkWitnessStep(n *simNode, before, r *replica.State, out []
 	}
 	w.checkCopies(r.Shard)
 
+	// A replica does not read a copy that is marked as corrupt. That goes as a whole, with any suffix (rule R38).
 	d := w.copyOn(n.number, r.Shard)
+	isReadable := d != nil && !w.marked(n.number, r.Shard)
 	settled := r.Known && !n.disk.writing && len(out) == 0 && !replica.HasUnusedSuffix(r)
-	if d != nil && settled && d.suffix.Named > 0 && d.suffix.Named != r.View.Witness.Named {
+	if isReadable && settled && d.suffix.Named > 0 && d.suffix.Named != r.View.Witness.Named {
 		w.fail("R42: node %d keeps a suffix of shard %d from epoch %d in the view %+v", n.number, r.Shard, d.suffix.Named, r.View)
 	}
 }
