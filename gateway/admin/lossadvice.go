@@ -101,7 +101,7 @@ func lossAction(v LossReport, all []LossReport, version uint64) string {
 			"shards, and check the status again"
 	case len(v.silent) > 0:
 		return condition + "use an empty directory, and check the status again"
-	case remedy == shard.Await && !slices.ContainsFunc(all, func(other LossReport) bool { return other.choice.Best != nil }):
+	case remedy == shard.Await && !slices.ContainsFunc(all, func(l LossReport) bool { return l.choice.Best != nil }):
 		return condition + "give any node whose store was replaced or left out an empty directory, and keep the former " +
 			"one, whose users `tandem-node export DIR FILE` reads. Wait until one of the new stores has joined, and " +
 			"check the status again"
