@@ -28,7 +28,7 @@ import (
 // Wave holds the operations for a call of Do. Create it with NextWave.
 type Wave struct {
 	Operations []Operation
-	Cancel     <-chan struct{} // if it is closed, Do acts as if the deadline had passed; may be nil
+	Cancel     <-chan struct{} // closing it ends the waiting and the retries, but not the first attempts; may be nil
 	Expires    int64           // if not 0, the deadline is no later than this
 
 	// HasLeft, if not nil, reports whether the client has stopped waiting. A client that gave up may have sent a newer
@@ -115,8 +115,8 @@ type alarm struct {
 	timerAt int64 // the time that the timer is set to; 0 if it must be set again
 }
 
-// Do runs the operations of a wave and returns them with their outcomes. The deadline is began + Config.Deadline; if it
-// has already passed, nothing is sent.
+// Do runs the operations of a wave and returns them with their outcomes. The deadline is began + Config.Deadline, or
+// Wave.Expires if that is earlier. If it has already passed, nothing is sent.
 //
 // An ordinary operation passes through the loop twice. The first pass sends an attempt to the leader of its shard, and
 // the second takes the response as its outcome.

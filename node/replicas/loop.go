@@ -64,12 +64,13 @@ func Run(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.P
 			for _, e := range l.batch {
 				r := l.byShard[e.Shard]
 
-				// Metrics and records, which compare the event with the state before the step.
+				// The metrics compare the event with the state before the step.
 				if r.state.View.Leader == node.Self {
 					recordTimings(node, r, e, now)
 				}
 				countEvent(node, r, e, now)
-				recordForNode(l, r, e)
+
+				passToNode(l, r, e)
 
 				// Step checks the lease against now, which therefore must not be earlier than the lookup (rule R1).
 				now = lookUp(node, r, e, now)
@@ -141,8 +142,8 @@ func clusterOf(node *bus.Node, state *views.State) *replica.Cluster {
 	}
 }
 
-// recordForNode records the rare events that concern the rest of the node as well as the replica.
-func recordForNode(l *loop, r *Replica, e *replica.Event) {
+// passToNode acts on the rare events that concern the rest of the node as well as the replica.
+func passToNode(l *loop, r *Replica, e *replica.Event) {
 	switch e.Kind {
 	case replica.SnapshotBegun:
 		// This never blocks: the channel has one slot, which RunSnapshotStarts empties before it sends another start.

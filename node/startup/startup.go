@@ -67,8 +67,8 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 // signalled reports whether a signal is waiting. It leaves the signal in the channel, for the handlers of ErrStopped.
 func signalled(o *opening) bool { return len(o.stop) > 0 }
 
-// checkDataDir finds out what the data directory holds, and whether it may be used. That must be known before RocksDB
-// is opened, which writes to the directory.
+// checkDataDir finds out what the data directory holds, and whether it may be used. If a former store is to be revived,
+// it first swaps that into place. All this must precede the opening of RocksDB, which writes to the directory.
 func checkDataDir(o *opening) (err error) {
 	if signalled(o) {
 		return ErrStopped

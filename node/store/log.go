@@ -15,8 +15,8 @@ import (
 // Log is the state of the WAL's single writer. Each batch passes through three steps, in this order: EncodeBatch,
 // NextSegment if NeedsSegment says so, and Append or Submit.
 //
-// Functions that change a Log return the new state, and only that may be written: all copies share the file, buffer and
-// totals, so an older one is no snapshot. After an error none may, because any part of the failed write may be on disk.
+// Use only the Log that was returned last: copies share the file, the buffer and the totals. After an error, do not
+// write again, because a part of the failed write may be on disk.
 // SaveFlush uses nothing that writes change in place, so another goroutine may run it on a copy.
 type Log struct {
 	db               DB
@@ -34,8 +34,8 @@ type Log struct {
 	next          int    // index of the block to write next
 	headerFlushed uint64 // the last batch that RocksDB had flushed, as the segment's header records it
 
-	// What this process has written. Each batch's head repeats these counts, so that recovery can tell which shards a
-	// missing batch belonged to.
+	// What this process has written. The heads of later batches repeat these counts, a few shards at a time, so that
+	// recovery can tell which shards a missing batch belonged to.
 	start   uint64   // the store's start number, which identifies this run of the process
 	batches uint64   // number of batches written
 	held    []int    // the shards that the store had at start-up, and those written since
@@ -94,8 +94,8 @@ func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 
 // Commit durably appends parts to the WAL as one batch, then applies the batch to RocksDB.
 //
-// Commit is for start-up code and tools. A serving node calls EncodeBatch and Append directly, and writes to RocksDB on
-// another goroutine.
+// Commit is for start-up code and tools. A serving node takes the three steps of a Log itself, and writes to RocksDB
+// on another goroutine.
 func Commit(db DB, l Log, parts ...Part) (Log, error) {
 	l, batch := EncodeBatch(db, l, parts, nil)
 
@@ -136,7 +136,7 @@ func EncodeBatch(db DB, l Log, parts []Part, buffer []byte) (Log, []byte) {
 	}
 	head := shard.CountParts(l.start, l.batches, shards, l.held, l.totals)
 
-	// A batch is its head, the parts, and a record in each of their column families that it has this batch.
+	// A batch is its head, the parts, and the batch's sequence number for each column family that they touch.
 	all := make([]Part, 0, len(parts)+2)
 	all = append(all, Part{Bytes: appendBatchHead(nil, head)})
 	all = append(all, parts...)
