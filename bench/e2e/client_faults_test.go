@@ -63,6 +63,7 @@ func keepCounting(t *testing.T, c *client.Client) (progress, stop func()) {
 }
 
 func TestClientOutlastsNodeFailures(t *testing.T) {
+	t.Parallel()
 	for _, transport := range []string{"rest", "direct"} {
 		t.Run(transport, func(t *testing.T) {
 			nodes := startTest(t, 3)
@@ -103,6 +104,7 @@ func TestClientOutlastsNodeFailures(t *testing.T) {
 }
 
 func TestClientFollowsChangesOfTheNodes(t *testing.T) {
+	t.Parallel()
 	nodes := startTest(t, 3)
 	progress, stop := keepCounting(t, connect(t, nodes.clientURLs()["direct"], client.Options{}))
 
@@ -123,6 +125,7 @@ func TestClientFollowsChangesOfTheNodes(t *testing.T) {
 }
 
 func TestClientFailsOverBetweenGateways(t *testing.T) {
+	t.Parallel()
 	nodes := startTest(t, 3)
 	const first, second = 3, 4
 	address := fmt.Sprint("127.0.0.1:", freePorts(t, 1))

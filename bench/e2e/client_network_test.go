@@ -48,6 +48,7 @@ const (
 // TestClientIsLinearizableOnABadNetwork calls a cluster with all transports side by side. A write that is applied twice,
 // or in spite of a certain failure, makes its user's history illegal.
 func TestClientIsLinearizableOnABadNetwork(t *testing.T) {
+	t.Parallel()
 	rounds, length := networkRounds[:shortRounds], shortFault
 	if *longNetwork {
 		rounds, length = networkRounds, longFault

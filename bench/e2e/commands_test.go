@@ -79,6 +79,7 @@ func TestARunOnAClusterOfItsOwn(t *testing.T) {
 }
 
 func TestShortChaosRun(t *testing.T) {
+	t.Parallel()
 	code, out := runBench(t, "chaos", "--bin", binaries, "--out", t.TempDir(), "--each", "1", "--records", "200",
 		"--rate", "150", "--quiet")
 	if code != check.ExitPass || !strings.Contains(out, "PASS") || !strings.Contains(out, "both replicas of each are equal") {

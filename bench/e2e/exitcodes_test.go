@@ -13,6 +13,7 @@ import (
 // TestExitCodesOfInvalidSettings checks that invalid settings result in exit code 80, on which the systemd units do not
 // restart a program. A failure that may go away by itself must have another code.
 func TestExitCodesOfInvalidSettings(t *testing.T) {
+	t.Parallel()
 	succeed(t, buildAll())
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	succeed(t, err)

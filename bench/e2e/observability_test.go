@@ -174,6 +174,7 @@ func TestObservability(t *testing.T) {
 
 // TestAlertsOverLongOutages runs alerts_test.yaml, and checks that it leaves out no alert.
 func TestAlertsOverLongOutages(t *testing.T) {
+	t.Parallel()
 	rules, tests := readManual(t, "deploy/prometheus/alerts.yaml"), readManual(t, "deploy/prometheus/alerts_test.yaml")
 	for _, m := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(rules, -1) {
 		if !strings.Contains(tests, `alertname="`+m[1]+`"`) {

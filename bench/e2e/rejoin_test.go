@@ -16,6 +16,7 @@ import (
 // TestStatefulSetGrowsAgain runs nodes as a StatefulSet does: all have the same --nodes and --join, and a drained node
 // keeps its data directory.
 func TestStatefulSetGrowsAgain(t *testing.T) {
+	t.Parallel()
 	const added = 4 // index into c.processes
 	plan := planTest(t, 3)
 	plan.Shards = 8

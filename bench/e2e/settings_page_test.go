@@ -139,6 +139,7 @@ func renderFlags(rows map[string][]string) string {
 
 // The flag tables in docs/reference/settings.md match what the programs print for --help.
 func TestSettingsPage(t *testing.T) {
+	t.Parallel()
 	if err := buildAll(); err != nil {
 		t.Fatal(err)
 	}

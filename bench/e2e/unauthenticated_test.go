@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"tandem/cli/dev"
 	"tandem/wire"
 )
@@ -137,8 +139,13 @@ func TestGarbageAtEveryPort(t *testing.T) {
 		t.Run(fmt.Sprintf("%s, TLS %t", v.program, v.certified), func(t *testing.T) {
 			addresses, p := startAlone(t, v)
 			random, before := rand.New(rand.NewPCG(3, 4)), 0
+
+			// The plain gateway keeps some connections for half a second after its response, so they must overlap.
+			var senders errgroup.Group
+			senders.SetLimit(32)
 			for i := range 2000 {
 				if i == 200 { // by now the process has seen every kind of input
+					_ = senders.Wait()
 					before = resident(t, p)
 				}
 				junk := make([]byte, 1+random.IntN(3000))
@@ -148,7 +155,10 @@ func TestGarbageAtEveryPort(t *testing.T) {
 				output := []string{string(junk), hello, halfHandshake + string(junk), halfRequest + "\r\n\r\n", "STATUS\n",
 					halfGreeting + string(junk), "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + string(junk)}[i%7]
 				for _, at := range addresses {
-					sendRaw(t, at, []byte(output), true)
+					senders.Go(func() error {
+						sendRaw(t, at, []byte(output), true)
+						return nil
+					})
 				}
 				if v.certified && i%10 == 0 { // also send it over TLS
 					if conn, err := visit(addresses[0], exposedProcess{says: output, handshake: true}); err == nil {
@@ -156,6 +166,8 @@ func TestGarbageAtEveryPort(t *testing.T) {
 					}
 				}
 			}
+			_ = senders.Wait()
+
 			if after := resident(t, p); after-before > 32<<10 {
 				t.Errorf("memory grew from %d KiB to %d KiB, want at most 32 MiB more", before, after)
 			}

@@ -12,6 +12,7 @@ import (
 )
 
 func TestAZoneIsLostAndDrained(t *testing.T) {
+	t.Parallel()
 	plan := planTest(t, 6)
 	plan.Shards = 6
 	plan.Wraps = make([][]string, plan.Nodes+1)
