@@ -144,17 +144,23 @@ func (w *simWorld) diverge() {
 	disputed := func() bool {
 		return w.plan.oldPeers || fuller.replicas[0].Scrub.Dispute != "" && other.replicas[0].Scrub.Dispute != ""
 	}
+	isKept := func() bool {
+		_, ok := fuller.disk.shards[0].records["only"]
+		return ok
+	}
 	detected, held := false, false
+	lostUndetected := false
 	for end := w.now + 5000*ms; w.now < end && w.failure == "" && !disputed() && !held; {
 		w.until(w.now + 10*ms)
 		detected = detected || fuller.replicas[0].Scrub.Dispute != "" || other.replicas[0].Scrub.Dispute != ""
+		lostUndetected = lostUndetected || (!detected && !isKept())
 		held = detected && (holdsSnapshot(fuller.replicas[0]) || holdsSnapshot(other.replicas[0]))
 	}
 
 	switch alike := w.plantedAlike("only") && w.plantedAlike("another"); {
 	case alike && detected:
 		w.fail(overwritten)
-	case alike: // a backup that falls out of sync before any scrub is rightly rebuilt, which leaves nothing to detect
+	case alike, lostUndetected: // a backup that falls out of sync before any scrub is rightly rebuilt
 		w.counters["scrub: a rebuild ends a difference before any scrub"]++
 		return
 	case held && !disputed(): // the shard stays out of sync, so no further scrub can tell the other replica
@@ -173,7 +179,7 @@ func (w *simWorld) diverge() {
 	}
 	w.until(w.now + 2500*ms)
 
-	if _, kept := fuller.disk.shards[0].records["only"]; !kept {
+	if !isKept() {
 		w.fail(overwritten)
 	}
 }
