@@ -57,6 +57,8 @@
 // These runs fail TestSimReplay, but lose no write. A change of the protocol alters every run, so a seed that passes
 // again proves no fix.
 //
+//   - -sim.with=resize,protocol-7,old-founder -sim.seed=1803086000523: with a founder of an earlier release, a node
+//     crashes before witnesses are active, which leaves a shard on one disk.
 //   - -sim.with=healing -sim.seed=819657008209647752: after four faults, a replacement waits for a nearly full node,
 //     whose own replacement is refused meanwhile. The operator of this run frees no space.
 //   - -sim.with=resize -sim.seed=184649387735964031: a write waits for a cutover and then for a stalled disk, and is

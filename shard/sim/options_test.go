@@ -34,18 +34,22 @@ const (
 	withUniqueArrays                      // four fields are unique, one of them by its elements
 	protocol7                             // protocol 8 is not active
 	protocol8                             // protocol 9 is not active
+	oldFounder                            // the cluster starts at protocol 3 and is raised, as if a founder had an earlier release
 
 	product options = 0
 
 	// earlier has the options that choose a protocol before 8. A run with one of them draws none of the later faults,
 	// so that its recorded seeds keep their meaning.
 	earlier = previous | protocol6 | protocol7
+
+	// notNewest has the options with which a cluster does not start at the newest protocol.
+	notNewest = earlier | protocol8 | oldFounder
 )
 
 // optionNames is in the order of the constants.
 var optionNames = strings.Fields(
 	"resize feed events index attributes unique unique-options recovery zones healing unattended sick protocol-6 " +
-		"no-witness previous static tears unique-arrays protocol-7 protocol-8")
+		"no-witness previous static tears unique-arrays protocol-7 protocol-8 old-founder")
 
 // has reports whether o has any of the given options.
 func (o options) has(some options) bool { return o&some != 0 }
@@ -71,15 +75,16 @@ func (o *options) Set(list string) error {
 		*o |= 1 << i
 	}
 
+	const anyProtocol = protocol7 | protocol8 | oldFounder
 	for _, c := range [][2]options{
-		{withZones, ^(withZones | protocol6 | protocol7 | protocol8)},
-		{withHealing, ^(withHealing | noWitness | protocol7 | protocol8)},
-		{unattended, ^(unattended | withTears | protocol6 | protocol7 | protocol8)},
-		{sick, ^(sick | protocol7 | protocol8)},
+		{withZones, ^(withZones | protocol6 | anyProtocol)},
+		{withHealing, ^(withHealing | noWitness | anyProtocol)},
+		{unattended, ^(unattended | withTears | protocol6 | anyProtocol)},
+		{sick, ^(sick | anyProtocol)},
 		{previous, protocol6},
 		{protocol7, previous | protocol6},
 		{protocol8, earlier},
-		{withRecovery, ^(withRecovery | withTears | noWitness | protocol6 | protocol7 | protocol8)},
+		{withRecovery, ^(withRecovery | withTears | noWitness | protocol6 | anyProtocol)},
 		{static, withResize},
 		{previous, withUniqueOptions},
 		{withUniqueArrays, earlier},
@@ -131,11 +136,12 @@ var modes = []struct {
 	{withTears | unattended, 60},
 	{withUniqueArrays, 60},
 	{withUniqueArrays | withUniqueOptions | withResize, 30},
+	{oldFounder, 60},
 }
 
 func TestRunsStartAtTheNewestProtocol(t *testing.T) {
 	for _, m := range modes {
-		if m.has(earlier | protocol8) {
+		if m.has(notNewest) {
 			continue
 		}
 

@@ -27,8 +27,8 @@ func applyRenew(b views.State, numbers []uint64) (views.State, error) {
 	return b, nil
 }
 
-// fixedVersion returns the protocol version that the cluster has from its founding on. It returns 0 for the static runs
-// that begin at views.InitialVersion, some of which upgrade their nodes.
+// fixedVersion returns the protocol version of all the nodes' binaries. It returns 0 for the static runs whose binaries
+// begin at views.InitialVersion, and may be upgraded.
 func (w *simWorld) fixedVersion() uint64 {
 	mayBeOldest := !w.plan.movable && !w.hasUnique()
 	hasOldNodes := w.plan.raise > 0 || w.plan.oldPeers || w.seed%16 == 6

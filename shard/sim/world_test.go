@@ -351,6 +351,9 @@ func (w *simWorld) open() {
 		members[i] = w.nodes[i].member
 	}
 	founding := views.Bootstrap{Members: members[:w.plan.layout.Nodes], Version: w.fixedVersion()}
+	if w.options.has(oldFounder) {
+		founding.Version = 0
+	}
 	for i := range w.plan.layout.Nodes {
 		w.nodes[i].disk.bootstrap(w.plan.layout, founding)
 		w.boot(i)
