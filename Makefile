@@ -52,7 +52,6 @@ FROM := 0
 SINGLE :=
 WITH :=
 SECONDS :=
-PLANTED :=
 ONLY :=
 SYNC_DELAY :=
 RATE := 500
@@ -328,8 +327,8 @@ sim-search: FROM = $(shell date +%s)000
 sim-search: ## search new seeds in all modes; SECONDS=time (1800), FROM=first seed (from the clock)
 	@$(SIM) -run 'TestSimMany$$' -sim.search -sim.with='$(WITH)' -sim.from=$(FROM) -sim.seconds=$(or $(SECONDS),1800) | $(SIM_LINES)
 
-planted: deps ## plant bugs in copies of the protocol and check that the simulator or a unit test finds each; PLANTED=short for the quick ones, at least one for each rule, ARGS=extra flags
-	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -parallel 2 -run 'TestPlanted' $(if $(filter short,$(PLANTED)),-planted.short) $(ARGS) | grep -E 'caught|FAIL|^ok|fails without'
+planted: deps ## plant bugs in copies of the protocol and check that the simulator or a unit test finds each; ARGS=extra flags, such as -planted.record
+	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -run 'TestPlanted$$' $(ARGS) | $(SIM_LINES) | grep -v '^=== '
 
 base-images: ## create the Go and Debian base images locally, for a machine without a registry; BASE=command that creates them, given a Debian release's name
 	@$(if $(BASE),docker image inspect golang:1.26-trixie debian:trixie-slim >/dev/null 2>&1 || $(SUDO) env -u GOFLAGS $(BASE) trixie,:)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net/mail"
@@ -16,8 +17,8 @@ import (
 type planted struct {
 	file       string
 	rule, name string
-	run        run // unless test is set
-	slow       bool
+	run        run    // unless test is set; the seed is 0 if none is recorded
+	whyEarlier string // why the run has an earlier protocol
 	test       string
 	unreached  string
 	hunks      []hunk
@@ -26,9 +27,11 @@ type planted struct {
 // hunk replaces whole lines of a file. It is located by its text alone, so that a bug outlives changes around it.
 type hunk struct{ path, old, new string }
 
+const plantedDir = "testdata/planted"
+
 func readBugs(t *testing.T) (bugs []planted) {
 	t.Helper()
-	files, _ := filepath.Glob("testdata/planted/*.patch")
+	files, _ := filepath.Glob(plantedDir + "/*.patch")
 	for _, file := range files {
 		message, err := mail.ReadMessage(strings.NewReader(readText(t, file)))
 		if err != nil {
@@ -38,13 +41,10 @@ func readBugs(t *testing.T) (bugs []planted) {
 		diff, _ := io.ReadAll(message.Body)
 		field := message.Header.Get
 		bug := planted{file: filepath.Base(file), rule: field("Rule"), name: field("Bug"),
-			slow: field("Slow") == "yes", test: field("Test"),
-			unreached: field("Unreached"), hunks: parseHunks(string(diff))}
-		if bug.test == "" {
-			bug.run.seed, err = strconv.ParseUint(field("Seed"), 10, 64)
-		}
+			whyEarlier: field("Earlier"), test: field("Test"), unreached: field("Unreached"), hunks: parseHunks(string(diff))}
+		bug.run.seed, err = strconv.ParseUint(cmp.Or(field("Seed"), "0"), 10, 64)
 		if err := errors.Join(err, bug.run.Set(field("Options"))); err != nil {
-			t.Fatalf("%s has neither a test nor a valid run: %v", file, err)
+			t.Fatalf("%s has an invalid run: %v", file, err)
 		}
 		bugs = append(bugs, bug)
 	}
@@ -114,6 +114,9 @@ func TestPlantedBugsApply(t *testing.T) {
 		}
 		if bug.test != "" && bug.unreached == "" {
 			t.Errorf("%s does not say why the simulator cannot find it", bug.file)
+		}
+		if bug.run.has(notNewest) && bug.whyEarlier == "" {
+			t.Errorf("%s has the options %s, but does not say why it needs an earlier protocol", bug.file, bug.run.options)
 		}
 	}
 }

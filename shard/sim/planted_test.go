@@ -3,7 +3,6 @@
 package sim
 
 import (
-	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -13,135 +12,156 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
-	"time"
 )
 
 var (
-	plantedShort = flag.Bool("planted.short", false, "leave out the slow bugs of rules that have another")
-	plantedOnly  = flag.String("planted.only", "", "plant only the bugs whose rule and name match this regular expression")
-	plantedFrom  = flag.Uint64("planted.from", 0, "first seed to try when searching for a bug")
-	plantedFor   = flag.Duration("planted.for", 40*time.Second, "time limit of each search for a bug")
+	plantedOnly   = flag.String("planted.only", "", "plant only the bugs whose rule and name match this regular expression")
+	plantedSeeds  = flag.Uint64("planted.seeds", 2000, "how many seeds each long search for a bug tries")
+	plantedRecord = flag.Bool("planted.record", false, "record the seed of each bug that needs one, and remove the others")
 )
 
-var plantedFailure = regexp.MustCompile(`(?m)seed (\d+) at ([\d.]+) ms: (.*)$`)
-
-// chosenBugs returns all bugs, or the quick ones and the first of each rule that has no quick one.
-func chosenBugs(bugs []planted, short bool) (chosen []planted) {
-	covered := map[string]bool{}
-	for _, bug := range bugs {
-		covered[bug.rule] = covered[bug.rule] || !bug.slow
-	}
-
-	for _, bug := range bugs {
-		if !short || !bug.slow || !covered[bug.rule] {
-			chosen = append(chosen, bug)
-			covered[bug.rule] = true
-		}
-	}
-
-	return chosen
-}
+// quickSeeds is how many seeds from 1 on take so little time that a bug which they find needs no recorded seed.
+const quickSeeds = 40
 
 // TestPlanted inserts each bug into a copy of the sources, and runs its unit test, or the simulator until it fails. The
 // test fails if a bug is not caught, does not compile, or only causes a panic.
 func TestPlanted(t *testing.T) {
 	only := regexp.MustCompile(*plantedOnly)
-	bugs := slices.DeleteFunc(chosenBugs(readBugs(t), *plantedShort), func(bug planted) bool {
-		return !only.MatchString(bug.rule + " " + bug.name)
-	})
+	bugs := slices.DeleteFunc(readBugs(t), func(bug planted) bool { return !only.MatchString(bug.rule + " " + bug.name) })
 	if len(bugs) == 0 {
 		t.Fatalf("no planted bug matches %q", only)
+	}
+
+	var variants []variant
+	sharesBuild := map[string]bool{}
+	for number, bug := range bugs {
+		own, ok := variantsOf(t, bug, number)
+		variants = append(variants, own...)
+		sharesBuild[bug.file] = ok
+	}
+
+	shared := withVariants(t, variants)
+	sharedBuilds := map[string]func() (string, error){} // by directory
+	for _, bug := range bugs {
+		dir := testDir(bug)
+		sharedBuilds[dir] = sync.OnceValues(func() (string, error) { return buildTests(t, dir, shared) })
 	}
 
 	for _, bug := range bugs {
 		t.Run(bug.rule+" "+bug.name, func(t *testing.T) {
 			t.Parallel()
-			began := time.Now()
-			output := runWithBug(t, bug)
-			found := plantedFailure.FindStringSubmatch(output)
+			build := sharedBuilds[testDir(bug)]
+			if !sharesBuild[bug.file] {
+				build = func() (string, error) { return buildTests(t, testDir(bug), plant(t, bug)) }
+			}
+
+			binary, err := build()
 			switch {
-			case strings.Contains(output, "panic:"):
-				t.Errorf("got a panic, want a failed check:\n%.2000s", output)
-			case bug.test != "" && strings.Contains(output, "--- FAIL: "):
-				t.Logf("caught by %s: %s %s", bug.test, bug.rule, bug.name)
+			case err != nil:
+				t.Fatal(err)
 			case bug.test != "":
-				t.Errorf("%s did not catch the bug, and the simulator cannot: %s\n%.300s", bug.test, bug.unreached, output)
-			case found == nil:
-				t.Errorf("the simulator did not catch the bug %s %s\n%.300s", bug.rule, bug.name, output)
-			case found[1] != fmt.Sprint(bug.run.seed) && failsUnplanted(bug.run.options, found[1]):
-				t.Errorf("seed %s fails without any planted bug: %s", found[1], found[3])
+				catchByTest(t, bug, binary)
 			default:
-				t.Logf("caught after %.1f s by seed %s: %s %s: %.120s", time.Since(began).Seconds(), found[1], bug.rule,
-					bug.name, found[3])
+				catchBySimulation(t, bug, binary)
 			}
 		})
 	}
 }
 
-func failsUnplanted(o options, seed string) bool {
-	n, _ := strconv.ParseUint(seed, 10, 64)
-	return runSim(run{o, n}, nil, -1).failure != ""
+// testDir returns the directory of the tests that must catch a bug.
+func testDir(bug planted) string {
+	if bug.test == "" {
+		return "."
+	}
+
+	return filepath.Dir(bug.hunks[0].path)
 }
 
-// runWithBug builds the simulator or the bug's unit test with the bug, runs it, and returns what it printed.
-func runWithBug(t *testing.T, bug planted) string {
+// runWithBug runs a binary of tests, and returns what it printed. On one CPU, a search finds the first failing seed.
+func runWithBug(t *testing.T, bug planted, binary string, args ...string) string {
 	t.Helper()
-	overlay, binary := map[string]string{}, filepath.Join(t.TempDir(), "sim.test")
-	for path, text := range plant(t, bug) {
-		overlay[path] = filepath.Join(t.TempDir(), filepath.Base(path))
-		if err := os.WriteFile(overlay[path], []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	list, _ := json.Marshal(map[string]any{"Replace": overlay})
-	config := filepath.Join(t.TempDir(), "overlay.json")
-	if err := os.WriteFile(config, list, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	dir := "."
-	if bug.test != "" {
-		dir = filepath.Dir(bug.hunks[0].path)
-	}
-	if out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay="+config, "-o", binary,
-		dir).CombinedOutput(); err != nil {
-		t.Fatalf("the sources do not compile with the planted bug: %s", out)
-	}
-	if bug.test != "" {
-		test := exec.Command(binary, "-test.run=^("+bug.test+")$")
-		test.Dir = dir
-		out, _ := test.CombinedOutput()
-		return string(out)
-	}
+	tests := exec.Command(binary, args...)
+	tests.Dir = testDir(bug)
+	tests.Env = append(os.Environ(), bugVariable+"="+bug.file, "GOMAXPROCS=1")
 
-	// After a protocol change the seed may no longer catch the bug. Then try its variants, which have the same plan, and
-	// finally other seeds of its kind.
-	seed, limit := bug.run.seed, fmt.Sprint("-sim.seconds=", plantedFor.Seconds())
-	var out []byte
-	for _, seeds := range [][]string{
-		{"-sim.seeds=1", fmt.Sprint("-sim.from=", seed)},
-		{"-sim.seeds=2000", fmt.Sprint("-sim.from=", seed%variantStride), "-sim.variants", limit},
-		{"-sim.seeds=1000000", fmt.Sprint("-sim.from=", *plantedFrom&^1+seed%2), "-sim.stride=2", limit},
-	} {
-		args := append(seeds, "-test.run=^TestSimMany$", "-sim.failures=1", "-sim.with="+bug.run.String())
-		if out, _ = exec.Command(binary, args...).CombinedOutput(); !strings.HasPrefix(string(out), "PASS") {
-			break
-		}
+	out, _ := tests.CombinedOutput()
+	if strings.Contains(string(out), "panic:") {
+		t.Fatalf("%s: got a panic, want a failed check:\n%.2000s", bug.file, out)
 	}
 
 	return string(out)
 }
 
-// The runs that catch planted bugs pass on the unmodified sources.
-func TestPlantedSeeds(t *testing.T) {
-	report, tried := newReport(), map[run]bool{}
-	for _, bug := range readBugs(t) {
-		if !tried[bug.run] {
-			report.runSeeds(bug.run, 1, 1)
-		}
-		tried[bug.run] = true
+func catchByTest(t *testing.T, bug planted, binary string) {
+	out := runWithBug(t, bug, binary, "-test.run=^("+bug.test+")$")
+	if !strings.Contains(out, "--- FAIL: ") {
+		t.Fatalf("%s: not caught by %s\n%.300s", bug.file, bug.test, out)
 	}
-	for _, failure := range report.failures {
-		t.Error("fails without any planted bug: " + failure)
+
+	t.Logf("%s: caught by %s", bug.file, bug.test)
+}
+
+// seedRange is count seeds, stride apart.
+type seedRange struct{ first, count, stride uint64 }
+
+// searchesFor returns the seeds to try for a bug, in order. After a change of the protocol, a recorded seed may no
+// longer catch it. Its variants, which have the same plan, are then the most likely to.
+func searchesFor(bug planted) []seedRange {
+	quick := seedRange{first: 1, count: quickSeeds, stride: 1}
+	long := seedRange{first: 1 + quickSeeds, count: *plantedSeeds, stride: 1}
+	recorded := seedRange{first: bug.run.seed, count: 1, stride: 1}
+	variants := seedRange{first: bug.run.seed % variantStride, count: *plantedSeeds, stride: variantStride}
+
+	switch {
+	case bug.run.seed == 0:
+		return []seedRange{quick, long}
+	case *plantedRecord:
+		return []seedRange{quick, recorded, variants, long}
+	}
+
+	return []seedRange{recorded, quick, variants, long}
+}
+
+var plantedFailure = regexp.MustCompile(`(?m)seed (\d+) at [\d.]+ ms: (.*)$`)
+
+func catchBySimulation(t *testing.T, bug planted, binary string) {
+	for _, seeds := range searchesFor(bug) {
+		out := runWithBug(t, bug, binary, "-test.run=^TestSimMany$", "-sim.failures=1", "-sim.with="+bug.run.String(),
+			fmt.Sprint("-sim.from=", seeds.first), fmt.Sprint("-sim.seeds=", seeds.count),
+			fmt.Sprint("-sim.stride=", seeds.stride), fmt.Sprint("-sim.newest=", bug.whyEarlier == ""))
+		found := plantedFailure.FindStringSubmatch(out)
+		if found == nil {
+			continue
+		}
+
+		seed, _ := strconv.ParseUint(found[1], 10, 64)
+		if failure := runSim(run{bug.run.options, seed}, nil, -1).failure; failure != "" {
+			t.Fatalf("%s: seed %d fails without any planted bug: %s", bug.file, seed, failure)
+		}
+
+		t.Logf("%s: caught by seed %d: %.120s", bug.file, seed, found[2])
+		if *plantedRecord {
+			recordSeed(t, bug, seed)
+		}
+		return
+	}
+
+	t.Errorf("%s: not caught by the simulator", bug.file)
+}
+
+var seedField = regexp.MustCompile(`(?m)^(Bug: .*\n)(Seed: .*\n)?`)
+
+// recordSeed updates a bug's file with the seed that has caught it.
+func recordSeed(t *testing.T, bug planted, seed uint64) {
+	fields := "${1}"
+	if seed > quickSeeds {
+		fields += fmt.Sprintln("Seed:", seed)
+	}
+
+	path := filepath.Join(plantedDir, bug.file)
+	if err := os.WriteFile(path, []byte(seedField.ReplaceAllString(readText(t, path), fields)), 0o644); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"tandem/shard"
 )
 
 // simReport summarises a set of runs.
@@ -60,10 +62,13 @@ func (r *simReport) add(w *simWorld) {
 	}
 }
 
-// matchesFault reports whether a run has f as its single fault. Every run matches an empty f.
-func matchesFault(r run, f fault) bool {
-	p, _, _ := planOf(r)
-	return f == "" || (p.single && p.faults[0] == f)
+// isSelected reports whether a run fits -sim.fault and -sim.newest.
+func isSelected(r run) bool {
+	w := simWorld{options: r.options, seed: r.seed}
+	w.plan, _, _ = planOf(r)
+	hasFault := w.plan.single && w.plan.faults[0] == fault(*simFault)
+
+	return (*simFault == "" || hasFault) && (!*simNewest || w.fixedVersion() == shard.NewestVersion)
 }
 
 // runSeeds adds runs to the report, on all CPUs, until all are done, -sim.failures have failed, or the time of
@@ -81,7 +86,7 @@ func (r *simReport) runSeeds(first run, count, stride uint64) *simReport {
 			for next < count && len(r.failures) < *simFailures && hasTimeLeft() {
 				one := run{first.options, first.seed + next*stride}
 				next++
-				if !matchesFault(one, fault(*simFault)) {
+				if !isSelected(one) {
 					continue
 				}
 				lock.Unlock()
