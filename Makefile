@@ -32,14 +32,16 @@ SOURCES := bench cli client gateway internal node shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
 RACE := ./wire/... ./node/... ./gateway/... ./client/... ./cli/... ./internal/...
 RACEFLAGS := -race -gcflags=all=-dwarf=false
-# Unit tests that take seconds of CPU time. Most run external programs, or repeat one check many times.
-SLOW_TESTS := TestPowerLoss.* TestFlippedBitInTheWALIsCorruption TestAGetNeverHidesAnUnreadableBlock \
-  TestReplayMatchesTheVerdict TestCopiesFromAnyMomentsOfAnOperation TestAPurgeRemovesStaleReservations \
-  TestAPurgeStartsByItselfAndWaitsForScans TestBothReplicasCompactAfterAMassDelete \
-  TestTheRecipesRun TestTheFeedRecipeRuns TestALookupRespondsLikeAnIndexOrAScan TestEveryWalkVisitsEachUserOnce \
+# Unit tests that repeat one check many times, or run external programs. They reach no concurrent code that other tests
+# do not, so the race detector, under which they take ten times as long, skips them.
+REPEATING_TESTS := TestPowerLoss.* TestFlippedBitInTheWALIsCorruption TestAGetNeverHidesAnUnreadableBlock \
+  TestReplayMatchesTheVerdict TestCopiesFromAnyMomentsOfAnOperation TestTheRecipesRun TestTheFeedRecipeRuns \
+  TestEndlessInputIsRefused TestSalvageAfterDamageAtEveryByte
+# All unit tests that take seconds of CPU time.
+SLOW_TESTS := $(REPEATING_TESTS) TestAPurgeRemovesStaleReservations TestAPurgeStartsByItselfAndWaitsForScans \
+  TestBothReplicasCompactAfterAMassDelete TestALookupRespondsLikeAnIndexOrAScan TestEveryWalkVisitsEachUserOnce \
   TestLargestUsersWithAttributesAreRestored TestInterruptedUndoIsRepeated TestResumedRestoreKeepsItsState \
-  TestEndlessInputIsRefused TestSalvageAfterDamageAtEveryByte TestSimRepeats TestSimSameTrace \
-  TestServiceAfterAStallOfACandidate TestServiceLeaderKilled TestServiceRecordsRoundTrip
+  TestSimRepeats TestSimSameTrace TestServiceAfterAStallOfACandidate TestServiceLeaderKilled TestServiceRecordsRoundTrip
 # The packages that call RocksDB, or read its files or errors.
 STORAGE := ./node/store ./node/migrate ./node/offline ./node/startup ./node/disk
 FUZZTIME := 10s
@@ -226,12 +228,12 @@ storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=
 	@go test -timeout 20m $(TESTFLAGS) $(STORAGE)
 
 # -count=1 because go test's cache does not see the sources of the binaries that these tests build.
-# Some tests run released programs.
+# Some tests run released programs. Most wait more than they compute, so more of them run at a time than there are CPUs.
 e2e: deps ## run the end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
 	@$(MAKE) build-release RELEASE=9d73a358
 	@$(MAKE) build-release RELEASE=fc060840
 	@$(MAKE) build-release RELEASE=9a4e891a
-	@go test -count=1 -tags openapi -run . -timeout 30m $(TESTFLAGS) ./bench/e2e
+	@go test -count=1 -tags openapi -run . -parallel $$(($$(nproc) + 1)) -timeout 30m $(TESTFLAGS) ./bench/e2e
 
 # These packages import the clients of etcd and NATS, but not their servers, which take minutes to compile.
 peers-test: ## run the unit tests of the comparison with PostgreSQL, etcd and NATS; TESTFLAGS=go test flags
@@ -255,8 +257,8 @@ console-test: test-deps ## test the gateway's console and an HTML report in head
 	@go test -modfile=bin/console.mod -count=1 -tags openapi bench/e2e/*.go -run 'TestConsole$$|InBrowser$$' $(if $(SHOTS),-console.shots $(abspath $(SHOTS)))
 
 # -vet=off saves time: "make lint" already runs go vet, and the race build would repeat it for every dependency.
-race: deps ## run the tests under the race detector; RACE=packages
-	@go test $(RACEFLAGS) -vet=off -timeout 20m $(RACE)
+race: deps ## run the tests under the race detector, except REPEATING_TESTS; RACE=packages
+	@go test $(RACEFLAGS) -vet=off -timeout 20m -skip '^($(subst $() ,|,$(REPEATING_TESTS)))$$' $(RACE)
 
 # Compiles the packages for "make race" without running them, so that CI can do that while other tests run.
 race-build: deps
