@@ -34,9 +34,11 @@ func (w *simWorld) checkUnanswered(op, last *simOp) {
 	case !w.plan.single:
 	case w.now <= w.stalled+attemptTimeout+10*ms:
 		w.exempt(lateInStall)
+	case w.awaitsFirstViews():
+		w.exempt(lateAtStart)
 	case last.rejected && last.job == nil && w.hasSlowDisk(last.shard):
-		// A real gateway accepts a rejection once all attempts have a response (rule R20). The simulated one waits until
-		// their deadlines have passed, and on a disk that stays slow it has to do so repeatedly.
+		// A real gateway accepts a rejection once all attempts have a response (rule R20). The simulated one waits
+		// until their deadlines have passed, and on a disk that stays slow it has to do so repeatedly.
 		w.exempt(lateRejection)
 	case last.drained && op.invoked < w.injectedAt: // it had waited for a cutover when the fault began (rule R32)
 		w.exempt(lateInCutover)
@@ -52,6 +54,15 @@ func (w *simWorld) checkUnanswered(op, last *simOp) {
 		w.fail("request %+v of client %d got no response within its latency budget (%s)%s", op.change, op.client,
 			w.plan.faults[0], stepsOf(last.job))
 	}
+}
+
+// awaitsFirstViews reports whether a node of a new cluster runs, but has yet to learn any view. Its backups wait up to
+// Timing.FreshFor for it to report where its logs end (rule R24).
+func (w *simWorld) awaitsFirstViews() bool {
+	return slices.ContainsFunc(w.nodes[:w.plan.layout.Nodes], func(n *simNode) bool {
+		isStarting := n.up && n.process == 1 && n.service.CatchingUp
+		return isStarting && w.now <= n.timing.FreshFor+latencyBudget
+	})
 }
 
 // waitedForCutoverToo reports whether one step of a job has waited for a cutover, and another for a fault (rule R32).
@@ -110,16 +121,25 @@ func (w *simWorld) excuseOf(op *simOp) exemption {
 	return ""
 }
 
-// losesRace reports whether a reply makes a write repeat a step because of a rival: a job that has reserved the same
-// value for another user since this one began.
+// losesRace reports whether a reply makes a write repeat a step because of a rival.
 func (w *simWorld) losesRace(step *simOp, reply shard.Reply) bool {
-	j := step.job
-	reservation := reply.Record.ID
-	voided := reply.Result == shard.Unreserved &&
-		slices.ContainsFunc(step.change.Tokens, func(t shard.Token) bool { return t.Reservation == reservation })
-	overtaken := reply.Result == shard.Mismatch && step.change.Op == shard.Reserve
+	isContested := func(t shard.Token) bool { return w.hasRival(step.job, t.Reservation) }
+	isNamed := func(t shard.Token) bool { return t.Reservation == reply.Record.ID }
 
-	return (voided || overtaken) && slices.ContainsFunc(w.unique.claims[reservation], func(rival *simOp) bool {
+	switch tokens := step.change.Tokens; {
+	case reply.Result == shard.Unreserved:
+		// A rival's fence for one value voids the write's other tokens from the same shard too.
+		return slices.ContainsFunc(tokens, isNamed) && slices.ContainsFunc(tokens, isContested)
+	case reply.Result == shard.Mismatch && step.change.Op == shard.Reserve:
+		return w.hasRival(step.job, reply.Record.ID)
+	}
+
+	return false
+}
+
+// hasRival reports whether another job has reserved a value for another user since the job j began.
+func (w *simWorld) hasRival(j *simJob, reservation string) bool {
+	return slices.ContainsFunc(w.unique.claims[reservation], func(rival *simOp) bool {
 		concurrent := !rival.job.ended() || rival.job.step.respondedAt > j.began
 		return concurrent && !slices.Equal(shard.ReservationIn(&rival.change).Owners, []string{j.write.change.ID})
 	})

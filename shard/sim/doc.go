@@ -47,10 +47,10 @@
 // # Exemptions
 //
 // A request may be late if all disks or CPUs are slow, if it meets both a fault and a cutover or a changed constraint,
-// or if it needs several steps on a slow or stalled disk, or after a lost race. A shard skips checks after more faults
-// than the protocol tolerates, or after a silent or accepted loss. The other shards are still checked, except for
-// unique values, which span them all. exemptions_test.go names each case, with the share of runs above which the
-// simulator fails.
+// or if it needs several steps on a slow or stalled disk, or after a lost race, or in the first second of a cluster if
+// the fault keeps a node from starting. A shard skips checks after more faults than the protocol tolerates, or after a
+// silent or accepted loss. The other shards are still checked, except for unique values, which span them all.
+// exemptions_test.go names each case, with the share of runs above which the simulator fails.
 //
 // # Known failures
 //

@@ -16,6 +16,7 @@ const (
 	lateInStall    exemption = "late: all disks have stalled, or all CPUs are saturated"
 	lateRejection  exemption = "late: a rejection by a shard with a slow disk"
 	lateInCutover  exemption = "late: a request waits for a cutover and a fault"
+	lateAtStart    exemption = "late: a fault keeps a new cluster's node from learning its views"
 	lateConstraint exemption = "late: the constraints change during a fault"
 	lateAfterRace  exemption = "late: a write loses a race for a unique value"
 	lateSteps      exemption = "late: the steps for a unique value wait for a slow or stalled disk"
@@ -52,6 +53,7 @@ var maxShare = map[exemption]struct{ product, other float64 }{
 	lateInStall:    {5, 13},
 	lateRejection:  {0.5, 1},
 	lateInCutover:  {1, 1},
+	lateAtStart:    {0.5, 0.5},
 	lateConstraint: {3, 3},
 	lateAfterRace:  {16, 16},
 	lateSteps:      {2, 4},

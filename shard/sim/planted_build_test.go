@@ -78,7 +78,8 @@ func declarations(t *testing.T, source string) []ast.Decl {
 // textOf returns a part of a source that is the only file of its set, so that positions count from 1.
 func textOf(source string, from, to token.Pos) string { return source[from-1 : to-1] }
 
-// forwardTo returns the statements that pass a function's call on to another one. ok is false if a parameter has no name.
+// forwardTo returns the statements that pass a function's call on to another one. ok is false if a parameter has no
+// name.
 func forwardTo(name string, function *ast.FuncDecl) (statements string, ok bool) {
 	var args []string
 	for _, field := range function.Type.Params.List {
