@@ -74,7 +74,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build macos install uninstall deb run verify bench compare overload chaos soak drill resize build-release upgrade test unit-test smoke-test container-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim sim-all sim-search planted base-images images build-image release-image sbom compose-test images-storage-test install-test deploy-test clean
+.PHONY: help deps test-deps build macos install uninstall deb run verify bench compare overload chaos soak drill resize build-release upgrade test unit-test smoke-test container-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim sim-all sim-search planted base-images images build-image release-base-image release-image sbom compose-test images-storage-test install-test deploy-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -346,11 +346,13 @@ images: base-images ## build the container images tandem-gateway, tandem-db and 
 build-image: base-images
 	docker build -q --build-arg COMMIT --build-arg GOLANG_IMAGE -f Dockerfile.db --target build -t tandem-build .
 
+release-base-image:
+	@$(if $(BASE),docker image inspect debian:bookworm-slim >/dev/null 2>&1 || $(SUDO) env -u GOFLAGS $(BASE) bookworm,:)
+
 # On a Debian 12 host, the image gets the binary from "make build-release". That skips the Dockerfile's build stages,
 # which would compile everything again.
 release-image: dir := bin/release-$(RELEASE)
-release-image: ## build a released commit's node image as tandem-db-released; RELEASE=commit, BASE=as for base-images
-	@$(if $(BASE),docker image inspect debian:bookworm-slim >/dev/null 2>&1 || $(SUDO) env -u GOFLAGS $(BASE) bookworm)
+release-image: release-base-image ## build a released commit's node image as tandem-db-released; RELEASE=commit, BASE=as for base-images
 	@if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then \
 	  $(MAKE) build-release; \
 	  { grep '^ARG DEBIAN_IMAGE' $(dir)/Dockerfile.db; printf 'FROM scratch AS build\nCOPY node /out/\n'; \
