@@ -54,9 +54,12 @@
 //
 // # Known failures
 //
-// These runs fail TestSimReplay, but lose no write. A change of the protocol alters every run, so a seed that passes
-// again proves no fix.
+// These runs fail TestSimReplay. Only the first loses writes. A change of the protocol alters every run, so a seed that
+// passes again proves no fix.
 //
+//   - -sim.with=recovery -sim.seed=3553340105995321990: after a cancelled replacement, one replica of a shard is wiped
+//     and the other becomes corrupt. The leaving node is removed although it has the only intact copy, so the advice
+//     salvages the corrupt one.
 //   - -sim.with=resize,protocol-7,old-founder -sim.seed=1803086000523: with a founder of an earlier release, a node
 //     crashes before witnesses are active, which leaves a shard on one disk.
 //   - -sim.with=healing -sim.seed=819657008209647752: after four faults, a replacement waits for a nearly full node,
