@@ -49,7 +49,7 @@ var rareRuns = map[rare]run{
 	nearlyFullBlocker:    {options: withHealing, seed: 382807844354709640},
 	fullBlocker:          {options: withHealing, seed: 2940},
 	leftoverOnWitness:    {options: withResize, seed: 90073795616221982},
-	stepsAfterStall:      {options: withUniqueArrays, seed: 169},
+	stepsAfterStall:      {options: withUniqueArrays, seed: 67553994410557609},
 	manyWitnessedBatches: {options: withUniqueArrays, seed: 36},
 }
 
