@@ -23,7 +23,7 @@ type ParameterKind int
 
 // The kinds. The last four make a list a search.
 const (
-	Paging         ParameterKind = iota + 1 // chooses the page, so each link sets it anew
+	Paging         ParameterKind = iota + 1 // chooses the page, so each link sets its own
 	Option                                  // changes the response, but not which users it has
 	IndexedValue                            // a value that the email or group index finds
 	Words                                   // words of the name or the email

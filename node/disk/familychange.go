@@ -25,7 +25,7 @@ type familyChange struct {
 	done     chan error   // receives the result of changeFamily; nil until that has been started
 }
 
-// startFamilyChange starts the change that the first deferred part needs, unless that is under way. It first waits for
+// startFamilyChange starts the change that the first deferred part needs, unless that has started. It first waits for
 // all writes in flight, because a shard's earlier writes must reach the RocksDB loop before its column family changes.
 func startFamilyChange(w *walLoop) error {
 	if len(w.change.deferred) == 0 || w.change.done != nil {

@@ -24,9 +24,9 @@ func startedState() State {
 
 func TestEntriesAreApplied(t *testing.T) {
 	const (
-		member   = 1              // of node 0, whose latest start is known
-		stranger = member + 1<<16 // another store of node 0
-		speaks   = 3
+		member    = 1              // of node 0, whose latest start is known
+		nonMember = member + 1<<16 // another store of node 0
+		speaks    = 3
 	)
 	known := startedState().Starts[0]
 	next, nextButOne := Start{Number: 6, Nonce: 60}, Start{Number: 7, Nonce: 70}
@@ -60,7 +60,7 @@ func TestEntriesAreApplied(t *testing.T) {
 		{name: "a later start of an old copy", entry: start(member, nextButOne, 61, known.Nonce+1)},
 		{name: "a start so late that it cannot remember the known one",
 			entry: start(member, Start{Number: next.Number + FormerStarts, Nonce: 70}, make([]uint64, FormerStarts)...)},
-		{name: "a start of a non-member", entry: start(stranger, Start{Number: 9, Nonce: 9})},
+		{name: "a start of a non-member", entry: start(nonMember, Start{Number: 9, Nonce: 9})},
 		{name: "a start of an unknown node", entry: start(9, Start{Number: 9, Nonce: 9})},
 
 		{name: "a version that not all support", entry: EncodeEntry(EntryVersion, 4)},

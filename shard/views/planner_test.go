@@ -35,7 +35,7 @@ func TestNextStep(t *testing.T) {
 			want: PlannerStep{Waiting: "d, which is receiving shard 2"}},
 		{name: "a cancelled move", change: cancelled,
 			want: PlannerStep{Entry: entryNumbers(EntryWitness, 2, 9, 10, 2, 0, 1, 0, 0)}},
-		{name: "a cancelled move while a takeover may be under way", change: cancelled,
+		{name: "a cancelled move while a takeover may be in progress", change: cancelled,
 			presence: [5]Presence{2: Late}, want: PlannerStep{}},
 		{name: "the leader must move", change: noLearner,
 			want: PlannerStep{Waiting: "a is handing shard 0 over to b"}},
