@@ -103,7 +103,9 @@ type retryState struct {
 // has probably hung, so going back from it to the leader is a failover too.
 func needsRetryBudget(retry *retryState, failed failure, p *pass) bool {
 	isAtLostBackup := !retry.view.InSync && retry.node != retry.view.Leader
-	return failed == busy || (failed == timedOut && p.now < p.deadline && !isAtLostBackup)
+	isSlow := failed == timedOut && p.now < p.deadline && !isAtLostBackup
+
+	return failed == busy || isSlow
 }
 
 // scheduleOrGiveUp plans an operation's next attempt, which comes later if it is over the retry budget. It fails the

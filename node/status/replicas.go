@@ -86,7 +86,8 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 	for _, info := range bus.InspectReplicas(handles) {
 		r := &info.State
 		restartedWitness := !r.Known && r.Keeping != nil && r.Log.Applied == 0
-		if r.Standing == replica.Learning || r.Known && !replica.HasRole(r) || restartedWitness {
+		lacksRole := r.Known && !replica.HasRole(r)
+		if r.Standing == replica.Learning || lacksRole || restartedWitness {
 			continue
 		}
 

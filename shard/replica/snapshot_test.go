@@ -59,9 +59,17 @@ func TestAStagedSnapshotEndsWithoutHarm(t *testing.T) {
 	} {
 		r, _ := drive(askedBackup(), begin, someUsers)
 		r, effects := drive(r, e)
-		if count(effects, Unstage) != 1 || count(effects, Wipe)+count(effects, Swap) != 0 || ReceivesSnapshot(&r) ||
-			r.Log.Applied != 7 {
-			t.Errorf("%s: got effects %+v and LSN %d, want only the staged copy deleted", name, effects, r.Log.Applied)
+		if got := count(effects, Unstage); got != 1 {
+			t.Errorf("%s: the staged copy is deleted %d times, want once", name, got)
+		}
+		if count(effects, Wipe)+count(effects, Swap) != 0 {
+			t.Errorf("%s: got the effects %+v, want the replica neither wiped nor swapped", name, effects)
+		}
+		if ReceivesSnapshot(&r) {
+			t.Errorf("%s: the replica still receives a snapshot", name)
+		}
+		if r.Log.Applied != 7 {
+			t.Errorf("%s: got the applied LSN %d, want 7 as before", name, r.Log.Applied)
 		}
 	}
 }

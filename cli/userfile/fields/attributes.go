@@ -29,7 +29,8 @@ func otherMembers(user *Object, record []members.Member, l *Layout, rules Rules,
 		if path != nil && rules.KeepOthers {
 			member.Name = path[0]
 		}
-		if isAttribute := rules.KeepOthers && !l.omitted[i] && user.uses[i] != taken; isRow && isAttribute {
+		isAttribute := rules.KeepOthers && !l.omitted[i] && user.uses[i] != taken
+		if isRow && isAttribute {
 			addColumn(user, member.Name, path, kind, left)
 		}
 
