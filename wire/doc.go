@@ -64,6 +64,7 @@
 // stored for its suffix, and copyend and copied for its new replica. A former replica sends the leader a fetch, and
 // gets stored if the shard is served and in sync. Version 8 has the same frames, and allows unique arrays.
 // Version 9 adds the fields replaced, indexrevision, indexed and index, for indexes on any field.
+// Version 10 responds to that fetch with served instead, and adds its field at.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
@@ -119,7 +120,7 @@
 //	28    scrub        crc  replica → replica  shard epoch lsn phase users checksum text
 //	29    cluster      crc  node → gw          revision slots ring targets learners
 //	30    witness      crc  leader → witness   shard epoch lsn lastepoch applied more entries befores replaced
-//	31    fetch        -    backup → witness   shard epoch lsn
+//	31    fetch        -    backup → witness   shard epoch lsn at
 //	32    suffix       crc  witness → backup   shard epoch named marker base lsn history expiry entries befores replaced
 //	33    changes      -    gw → node          cursors
 //	34    events       crc  node → gw          runs text entries
@@ -132,6 +133,7 @@
 //	41    private      crc  node → dialer      revision text
 //	42    copyend      -    witness → leader   shard epoch lsn lastepoch
 //	43    copied       -    witness → leader   shard epoch lsn
+//	44    served       crc  leader → node      shard epoch lsn history at
 //
 // The purpose of each kind:
 //
@@ -200,6 +202,9 @@
 //	             version 6, users is the number of matches if the selection asks for a count, and otherwise 0
 //	private      the keys of the private attributes, separated by spaces; the highest revision counts. It precedes the
 //	             first response that follows a change. The users in frames are whole, so the receiver hides these keys
+//	served       response to the fetch of a node that has lost its role in the shard, if the leader serves with its
+//	             backup in sync. lsn and history describe the leader's log. at repeats that of the fetch: the time on
+//	             the asking node's clock at which the response expires
 //
 // # Fields
 //
@@ -223,7 +228,8 @@
 //	deadline                nanoseconds on the receiver's boot-time clock
 //	start                   the start number of the pinging process, which increases each time its store is started
 //	lease                   nanoseconds for which the pinging node relies on a granted lease
-//	at                      when the ping was sent, in nanoseconds on the pinging node's boot-time clock
+//	at                      when the ping was sent, in nanoseconds on the pinging node's boot-time clock.
+//	                        For a fetch, see served; one to a witness has 0
 //	id text email           strings
 //	group                   signed 64-bit integer
 //	request                 16 bytes that identify a write across all its attempts

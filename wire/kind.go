@@ -49,5 +49,6 @@ const (
 	Private                 // node to any dialer: the keys of the private attributes
 	CopyEnd                 // like Position, for the new replica of a learner that is also the witness
 	Copied                  // like Stored, for that replica
+	Served                  // leader to a former replica or witness: response to its Fetch, if the shard is served
 	kindEnd
 )

@@ -83,7 +83,7 @@ func samples() []*Message {
 			Learners: []Learner{{1, 3}}},
 		{Kind: Witness, Shard: 1, Epoch: 5, LSN: 3, LastEpoch: 4, Applied: 2, More: true,
 			Entries: []Entry{replacing(created(RequestID{5}, 5, 4))}},
-		{Kind: Fetch, Shard: 1, Epoch: 5, LSN: 3},
+		{Kind: Fetch, Shard: 1, Epoch: 5, LSN: 3, At: 6},
 		{Kind: Suffix, Shard: 1, Epoch: 7, Named: 5, Marker: 6, Base: 2, LSN: 1 << 33,
 			History: []LogPosition{{4, 2}, {5, 4}}, Expiry: []uint64{0, 3},
 			Entries: []Entry{replacing(created(RequestID{5}, 5, 4))}},
@@ -105,6 +105,7 @@ func samples() []*Message {
 		{Kind: Private, Revision: 31, Text: "password totp"},
 		{Kind: CopyEnd, Shard: 1, Epoch: 2, LSN: 3, LastEpoch: 1},
 		{Kind: Copied, Shard: 1, Epoch: 2, LSN: 3},
+		{Kind: Served, Shard: 1, Epoch: 2, LSN: 3, History: []LogPosition{{1, 1}, {2, 3}}, At: 4},
 	}
 }
 
@@ -119,6 +120,9 @@ func sentBy(version uint64, m Message) *Message {
 		for i := range m.Entries {
 			m.Entries[i].Attributes, m.Entries[i].Created, m.Entries[i].Updated = "", 0, 0
 		}
+	}
+	if version < Answers && m.Kind == Fetch {
+		m.At = 0
 	}
 	if version < FieldIndexes {
 		m.Indexed, m.IndexRevision = nil, 0

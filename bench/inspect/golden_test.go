@@ -22,8 +22,11 @@ var notData = regexp.MustCompile(`(?m)^[0-9a-f]{8}|\|.*$|\s`)
 // goldenFrames returns one frame of each kind of a protocol version, by the kind's name.
 func goldenFrames(t testing.TB, version uint64) map[string][]byte {
 	t.Helper()
-	// Glob sorts its results, so the frames of newer versions come last and overwrite older ones.
-	files, _ := filepath.Glob(fmt.Sprintf("../../wire/testdata/golden/v[0-%d]/*.hex", version))
+	var files []string // the frames of newer versions come last, and overwrite older ones
+	for v := range version + 1 {
+		own, _ := filepath.Glob(fmt.Sprintf("../../wire/testdata/golden/v%d/*.hex", v))
+		files = append(files, own...)
+	}
 
 	frames := map[string][]byte{}
 	for _, file := range files {
