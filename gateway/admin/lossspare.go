@@ -52,7 +52,6 @@ func describeSpares(survey CopySurvey, all *spare.Survey, v LossReport, choice s
 		isBest := choice.Best == &all.Stores[i]
 		if isBest {
 			v.best = described
-			v.member = spare.NextMember(all, store.Member)
 		}
 		if isBest && choice.Remedy == spare.Revive {
 			v.Keep = &described
@@ -78,8 +77,10 @@ func whyNotYet(survey CopySurvey, store *spare.Store, all, requested []LossRepor
 	}
 
 	for _, v := range all {
-		accepted := slices.ContainsFunc(requested, func(r LossReport) bool { return r.Shard == v.Shard && r.Accepted })
-		if v.choice.Best == store && v.choice.PromoteFirst && !accepted {
+		accepted := slices.ContainsFunc(requested, func(r LossReport) bool {
+			return r.Shard == v.Shard && (r.Accepted || r.Acceptable && v.choice.Displaces)
+		})
+		if v.choice.Best == store && (v.choice.PromoteFirst || v.choice.Displaces) && !accepted {
 			return fmt.Sprintf("its store would also lead shard %d, so accept both losses in one command", v.Shard)
 		}
 	}
@@ -93,7 +94,7 @@ func reviveCommand(v LossReport) string {
 		name = "."
 	}
 
-	return fmt.Sprintf("REVIVE %d %s", v.member, name)
+	return fmt.Sprintf("REVIVE %d %s", v.choice.Member, name)
 }
 
 // exportAdvice says how to save the users of a best copy that cannot lead. store is its path, quoted for a shell.

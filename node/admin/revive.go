@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,7 +24,8 @@ func handleRevive(wiring *bus.Wiring, args []string) any {
 	member, err := strconv.ParseUint(args[0], 10, 64)
 
 	var found textapi.Store
-	if args[1] == "." && hasLeft(wiring) && !wiring.Handshake.LeftOut {
+	isOutside := hasLeft(wiring) || !slices.Contains(wiring.State.Load().Members, wiring.Member)
+	if args[1] == "." && isOutside && !wiring.Handshake.LeftOut {
 		found = textapi.Store{Path: dir, Member: wiring.Member}
 	}
 	for _, aside := range status.AsideStores(&wiring.Node, &wiring.Storage) {
@@ -33,7 +35,7 @@ func handleRevive(wiring *bus.Wiring, args []string) any {
 	}
 
 	fits := shard.StoreOf(member) == shard.StoreOf(found.Member) && shard.NodeOf(member) == wiring.Self
-	later := shard.GenerationOf(member)%shard.Displaces > shard.GenerationOf(found.Member)%shard.Displaces
+	later := shard.GenerationOf(member) > shard.GenerationOf(found.Member)%shard.Displaces
 	if err != nil || found.Member == 0 || !fits || !later {
 		return textapi.ChangeResult{Code: textapi.Refused, Error: fmt.Sprintf("expected %s, with a later generation of "+
 			"a store that was replaced or set aside, found %q", reviveUsage, strings.Join(args, " "))}

@@ -24,6 +24,7 @@ type Store struct {
 
 // Survey is what the nodes have of all shards.
 type Survey struct {
+	Version           uint64 // the cluster's active protocol version
 	Members, Replaced []uint64
 	Views             []shard.View
 	Copies            [][]shard.KnownCopy // of the members, by shard and node
@@ -43,6 +44,12 @@ type Choice struct {
 	// PromoteFirst means that Best is an earlier state of its node's member, and would inherit that one's place in the
 	// view. So the loss must be accepted before it returns, in all shards for which this is set.
 	PromoteFirst bool
+
+	// Displaces means that the node's member is lost and leads the shard alone. Best takes over that leadership when it
+	// returns, so its return accepts the loss, in all shards for which this is set.
+	Displaces bool
+
+	Member uint64 // with Revive: the id under which Best returns
 }
 
 // IsMember reports whether a running store speaks for the member of a node, if only in a generation yet to join.
@@ -69,6 +76,9 @@ func NextMember(c *Survey, id uint64) uint64 {
 
 	return shard.MemberOf(id-shard.MemberOf(0, shard.GenerationOf(id)), next)
 }
+
+// displacingMember returns the id with which a store may replace a lone leader. That generation has all bits set.
+func displacingMember(id uint64) uint64 { return id | shard.MemberOf(0, shard.Displaces) }
 
 // Choose returns the choice for each shard.
 func Choose(c *Survey) []Choice {
@@ -102,14 +112,24 @@ func Choose(c *Survey) []Choice {
 			continue
 		}
 
-		joinsByItself := best.Running && !slices.Contains(c.Replaced, best.Member)
+		// A store that was revived without the permission to displace cannot join once its member leads alone.
+		member := NextMember(c, best.Member)
+		displaces := !earlier && shard.UnderReplicated(c.Views, node) > 0
+		if displaces {
+			member = displacingMember(best.Member)
+		}
+		isJoining := best.Running && !slices.Contains(c.Replaced, best.Member)
+		joinsByItself := isJoining && (!displaces || best.Member == member)
+
 		if temporary || joinsByItself {
 			choice.Remedy = shard.Await
 			choice.Keep = shard.NoNode
 		} else {
 			choice.Remedy = Revive
 			choice.Keep = node
+			choice.Member = member
 			choice.PromoteFirst = earlier && shard.HasRole(c.Views[s], node)
+			choice.Displaces = displaces && c.Views[s].Leader == node && !c.Views[s].InSync
 		}
 	}
 
@@ -161,7 +181,10 @@ func compare(c *Survey, s int) Choice {
 // store is an earlier state of that member.
 func obstacle(c *Survey, choices []Choice, store *Store, earlier bool) (why string, temporary bool) {
 	node := store.Node
-	displaces := runs(c.Copies[0][node]) // the node's current store would have to stop
+	stopsMember := runs(c.Copies[0][node]) // the node's current store would have to stop
+	hasUnusedID := !slices.Contains(c.Replaced, displacingMember(store.Member))
+	memberLost := !earlier && c.Copies[0][node].Health == shard.CopyLost
+	mayDisplace := memberLost && hasUnusedID && c.Version >= shard.AnswersSince
 
 	for s, v := range c.Views {
 		loss := c.Losses[s]
@@ -178,15 +201,18 @@ func obstacle(c *Survey, choices []Choice, store *Store, earlier bool) (why stri
 			backupHasAll := v.Backup != node && v.InSync && c.Copies[s][v.Backup].Health == shard.CopyIntact
 			needed = takesPart && !leaderHasAll && !backupHasAll
 		}
-		if displaces && needed {
+		if stopsMember && needed {
 			return fmt.Sprintf("shard %d needs the node's current store", s), false
 		}
 
 		if earlier && chosen && shard.HasRole(v, node) {
 			continue // Choice.PromoteFirst takes the node's role away before the store returns
 		}
+		if chosen && mayDisplace {
+			continue
+		}
 
-		// A store cannot replace a lone leader (rule R13), and an earlier state would pass for a complete copy.
+		// Otherwise a store cannot replace a lone leader (rule R13), and an earlier state would pass for a complete copy.
 		leadsAlone := v.Leader == node && !v.InSync
 		inSyncReplica := v.InSync && shard.HasRole(v, node)
 		trusted := shard.IsWitness(v, node) || (lost && inSyncReplica)

@@ -22,6 +22,12 @@ func TestChoose(t *testing.T) {
 		}
 	}
 	ofLeader := func(c *Survey) { c.Stores[0].Node, c.Stores[0].Member = 0, c.Members[0] }
+	ledAlone := func(c *Survey) { lose(c, 1); c.Views[0] = shard.View{Leader: 1} }
+	revived := func(c *Survey, generation uint8) {
+		ledAlone(c)
+		c.Version = shard.AnswersSince
+		c.Stores[0].Running, c.Stores[0].Member = true, shard.MemberOf(id(1, 9), generation)
+	}
 
 	for _, test := range []struct {
 		name   string
@@ -57,8 +63,13 @@ func TestChoose(t *testing.T) {
 			change: func(c *Survey) { c.Views[1] = shard.View{Leader: 1, Backup: 2} }},
 		{name: "the node has another shard's best copy", want: "shard 1 needs",
 			change: func(c *Survey) { c.Views[1] = shard.View{Backup: 1}; c.Copies[1][1] = at(20) }},
-		{name: "the node's lost store led alone", want: "shard 0 depends",
-			change: func(c *Survey) { lose(c, 1); c.Views[0] = shard.View{Leader: 1} }},
+		{name: "the node's lost store led alone, before protocol 10", want: "shard 0 depends", change: ledAlone},
+		{name: "the node's lost store led alone", want: "revive 1 [] false. true 255",
+			change: func(c *Survey) { ledAlone(c); c.Version = shard.AnswersSince }},
+		{name: "it came to lead alone after the store was revived", want: "revive 1 [] false. true 255",
+			change: func(c *Survey) { revived(c, 1) }},
+		{name: "the store is about to displace it", want: "wait -1",
+			change: func(c *Survey) { revived(c, shard.Displaces) }},
 	} {
 		c := &Survey{Members: []uint64{id(0, 1), id(1, 2), id(2, 3), id(3, 4), id(4, 5)}, Replaced: []uint64{id(1, 9)},
 			Views:  []shard.View{{Backup: 1}, {Leader: 2, Backup: 1}},
@@ -71,7 +82,8 @@ func TestChoose(t *testing.T) {
 		}
 
 		choice := Choose(c)[0]
-		got := fmt.Sprintf("%s %d %v %t%s.", choice.Remedy, choice.Keep, choice.Absent, choice.PromoteFirst, choice.Obstacle)
+		got := fmt.Sprintf("%s %d %v %t%s. %t %d", choice.Remedy, choice.Keep, choice.Absent, choice.PromoteFirst,
+			choice.Obstacle, choice.Displaces, shard.GenerationOf(choice.Member))
 		if !strings.Contains(got, test.want) {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 		}
