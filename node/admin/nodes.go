@@ -39,7 +39,12 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 			presence[node] = views.Gone
 		}
 	}
-	nodes.Operation.Waiting = views.NextStep(&state, moves, presence).Waiting
+	step := views.NextStep(&state, moves, presence)
+	nodes.Operation.Waiting = step.Waiting
+	if step.Remove != 0 { // only the Raft leader knows whose consent is missing
+		nodes.Operation.Waiting = state.Topology.Slots[shard.NodeOf(step.Remove)].Name +
+			" is removed once every shard is served, and it has given up its copies or is dead"
+	}
 
 	return nodes
 }

@@ -75,6 +75,17 @@ func HistoryOf(m *wire.Message) []shard.Position {
 	return history
 }
 
+// maxHistoryEpochs is the max number of epochs in a frame's history.
+const maxHistoryEpochs = 4000
+
+// WireHistory converts a log's history for a frame, and leaves out the oldest epochs if there are too many.
+func WireHistory(history []shard.Position) (converted []wire.LogPosition) {
+	for _, position := range history[max(0, len(history)-maxHistoryEpochs):] {
+		converted = append(converted, wire.LogPosition(position))
+	}
+	return converted
+}
+
 // FilterOf returns the filter of a CountBy or ListBy frame.
 func FilterOf(m *wire.Message) shard.Filter {
 	return shard.Filter{Fields: m.Fields, Email: m.Record.Email, Group: m.Record.Group}

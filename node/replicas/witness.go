@@ -24,10 +24,7 @@ const (
 func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int, fx replica.Effect) {
 	sealed := fx.Suffix
 	m := &wire.Message{Kind: wire.Suffix, Shard: uint64(s), Epoch: fx.Epoch, Named: sealed.Named, Marker: sealed.Marker,
-		Base: sealed.Base, LSN: sealed.End, Expiry: fx.Ages}
-	for _, h := range sealed.History {
-		m.History = append(m.History, wire.LogPosition(h))
-	}
+		Base: sealed.Base, LSN: sealed.End, Expiry: fx.Ages, History: bus.WireHistory(sealed.History)}
 
 	if sealed.Base <= fx.LSN && fx.LSN < sealed.End {
 		if bus.AwaitRocksDB(storage, bus.RocksDBWork{}) != nil { // the process is about to restart
@@ -87,10 +84,7 @@ func ShareSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s in
 	}
 
 	m := &wire.Message{Kind: wire.Suffix, Shard: uint64(s), Epoch: fx.Epoch, Named: stored.Named, Marker: stored.Marker,
-		Base: stored.Base, LSN: stored.End}
-	for _, h := range stored.History {
-		m.History = append(m.History, wire.LogPosition(h))
-	}
+		Base: stored.Base, LSN: stored.End, History: bus.WireHistory(stored.History)}
 	for i := range entries {
 		m.Entries = append(m.Entries, wire.Entry(entries[i]))
 	}

@@ -27,7 +27,8 @@ type Keeping struct {
 	// EndedAt is when this node learned that it is no longer the witness, or 0. The unused suffix stays on disk until
 	// the event SuffixDropDue.
 	EndedAt int64
-	Aside   bool // it may be the last copy of its writes, and is then set aside
+	DueAt   int64 // when the first of those events came, or 0
+	Aside   bool  // it may be the last copy of its writes, and is then set aside
 
 	Full    bool         // the suffix is too large or too old, so the leader must continue without it
 	Fetcher shard.Caller // the backup's fetch request, which waits until Sealed; nil if there is none
@@ -110,12 +111,6 @@ func onSuffixEvent(r *State, e *Event, out []Effect) []Effect {
 
 	if e.Kind == SuffixStored {
 		k.Stored = e.Serial
-	}
-	if e.Kind == SuffixDropDue && k.EndedAt > 0 {
-		out = dropCopy(r, k.Aside, out)
-		*k = Keeping{Submitted: k.Submitted, Stored: k.Stored}
-		r.Copy = CopyEmpty
-		return out
 	}
 	if e.Epoch != r.View.Epoch || !isWitness(r) {
 		return out
