@@ -34,7 +34,7 @@ func (w *simWorld) checkUnanswered(op, last *simOp) {
 	case !w.plan.single:
 	case w.now <= w.stalled+attemptTimeout+10*ms:
 		w.exempt(lateInStall)
-	case w.awaitsFirstViews():
+	case w.awaitedFirstViews(op):
 		w.exempt(lateAtStart)
 	case last.rejected && last.job == nil && w.hasSlowDisk(last.shard):
 		// A real gateway accepts a rejection once all attempts have a response (rule R20). The simulated one waits
@@ -56,12 +56,12 @@ func (w *simWorld) checkUnanswered(op, last *simOp) {
 	}
 }
 
-// awaitsFirstViews reports whether a node of a new cluster runs, but has yet to learn any view. Its backups wait up to
-// Timing.FreshFor for it to report where its logs end (rule R24).
-func (w *simWorld) awaitsFirstViews() bool {
+// awaitedFirstViews reports whether a request began while a node of a new cluster ran, but had yet to learn any view.
+// Its backups wait up to Timing.FreshFor for it to report where its logs end (rule R24).
+func (w *simWorld) awaitedFirstViews(op *simOp) bool {
 	return slices.ContainsFunc(w.nodes[:w.plan.layout.Nodes], func(n *simNode) bool {
-		isStarting := n.up && n.process == 1 && n.service.CatchingUp
-		return isStarting && w.now <= n.timing.FreshFor+latencyBudget
+		wasStarting := n.up && n.process == 1 && op.invoked <= n.catchingUpAt
+		return wasStarting && w.now <= n.timing.FreshFor+latencyBudget
 	})
 }
 

@@ -110,7 +110,9 @@ func (w *simWorld) checkReplicaStep(n *simNode, before, r *replica.State, out []
 		case out[k].Kind == replica.SendPosition && r.Standing == replica.Learning && out[k].OfCopy == shard.Witnessed(r.View):
 			w.moveIn(r.Shard, r.View.Epoch).compared = true
 		case out[k].Kind == replica.Drop:
-			w.atTrigger(copyDropped, n.number, r.View.Leader)
+			if replica.HasCopy(before) { // most drops only create an empty column family
+				w.atTrigger(copyDropped, n.number, r.View.Leader)
+			}
 			w.checkDrop(n, r)
 		}
 	}
@@ -159,6 +161,7 @@ func (w *simWorld) checkNewView(s int, v shard.View) {
 	}
 
 	w.counters["resize: a cutover"]++
+	w.cutoverAt[s] = w.now
 	n := w.nodes[v.Backup]
 	if d := n.disk.shards[s]; w.intact(n, s) && d.last < w.acked[s] {
 		w.fail("R32: node %d became the backup of shard %d with LSN %d, but LSN %d was acknowledged", n.number, s, d.last, w.acked[s])

@@ -21,7 +21,8 @@
 // lease (noise_test.go). A power loss can also be a reboot, which erases the request ids (reboot_test.go).
 //
 // The runs of recovery_test.go instead have two or three faults that may last or destroy data, and an operator who
-// follows the status's advice. recovery_check_test.go lists their further checks.
+// follows the status's advice. recovery_check_test.go lists their further checks. lastcopy_test.go has scripts
+// of such faults that put a shard's best copy at risk.
 //
 // # Checks
 //
@@ -37,6 +38,8 @@
 //   - While a constraint is verified, each value has at most one holder, whom its reservation names. Once all shards
 //     are walked, no user gains a value that another has. Each lookup and each conflict was true at some moment of its
 //     request.
+//   - A copy or a suffix is erased only if its shard was just served from two replicas that contain it. A node is
+//     removed only if every shard was just served, and with a copy only if it is silent.
 //   - After healing, the replicas are equal, the preferred leaders lead, and nothing is waiting. Every constraint is
 //     verified or dropped, and every free value can be taken.
 //   - With a single fault, every request completes within 240 ms, including lookups and writes of unique values.
@@ -48,22 +51,8 @@
 //
 // A request may be late if all disks or CPUs are slow, if it meets both a fault and a cutover or a changed constraint,
 // or if it needs several steps on a slow or stalled disk, or after a lost race, or in the first second of a cluster if
-// the fault keeps a node from starting. A shard skips checks after more faults than the protocol tolerates, or after a
-// silent or accepted loss. The other shards are still checked, except for unique values, which span them all.
-// exemptions_test.go names each case, with the share of runs above which the simulator fails.
-//
-// # Known failures
-//
-// These runs fail TestSimReplay. Only the first loses writes. A change of the protocol alters every run, so a seed that
-// passes again proves no fix.
-//
-//   - -sim.with=recovery -sim.seed=3553340105995321990: after a cancelled replacement, one replica of a shard is wiped
-//     and the other becomes corrupt. The leaving node is removed although it has the only intact copy, so the advice
-//     salvages the corrupt one.
-//   - -sim.with=resize,protocol-7,old-founder -sim.seed=1803086000523: with a founder of an earlier release, a node
-//     crashes before witnesses are active, which leaves a shard on one disk.
-//   - -sim.with=healing -sim.seed=819657008209647752: after four faults, a replacement waits for a nearly full node,
-//     whose own replacement is refused meanwhile. The operator of this run frees no space.
-//   - -sim.with=resize -sim.seed=184649387735964031: a write waits for a cutover and then for a stalled disk, and is
-//     late. The exemption for that misses it, because it covers only requests that the draining leader has refused.
+// the fault keeps a node from starting. One fault may leave a shard on one disk if it destroys a replica, or comes
+// before a cluster with a founder of an earlier release has witnesses. A shard skips checks after more faults than the
+// protocol tolerates, or after a silent or accepted loss. The other shards are still checked, except for unique values,
+// which span them all. exemptions_test.go names each case, with the share of runs above which the simulator fails.
 package sim

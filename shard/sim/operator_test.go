@@ -90,24 +90,31 @@ func (w *simWorld) attendShard(s int) bool {
 		return w.start(w.nodes[loss.Absent[i]])
 	}
 
+	if loss.Remedy == shard.Await && !w.nodes[v.Backup].dead {
+		return false
+	}
+	w.accept(s, loss)
+
+	return true
+}
+
+// accept carries out the remedy for shard s.
+func (w *simWorld) accept(s int, loss shard.Loss) {
+	v := w.newest().Views[s]
 	switch loss.Remedy {
 	case shard.Promote:
-		w.announce(s, loss.Keep, copies[loss.Keep])
+		w.count(formerCopyLeads, !shard.HasRole(v, loss.Keep))
+		w.announce(s, loss.Keep, w.knownCopies(s)[loss.Keep])
 		w.recovery.accepted = append(w.recovery.accepted, shard.Proposal{Shard: s, Epoch: v.Epoch})
 		w.proposeEntry(ms, views.LossEntry(s, v.Epoch, loss.Keep))
 	case shard.Salvage:
-		w.announce(s, loss.Keep, copies[loss.Keep])
+		w.announce(s, loss.Keep, w.knownCopies(s)[loss.Keep])
 		w.kill(w.nodes[loss.Keep], w.delay(100*ms))
 		w.salvage(w.nodes[loss.Keep], s)
 	case shard.Await: // no copy is left, so the shard needs an empty one
-		if !w.nodes[v.Backup].dead {
-			return false
-		}
 		w.startEmpty(w.nodes[v.Backup])
 	}
 	w.counters["operator: "+string(loss.Remedy)]++
-
-	return true
 }
 
 // start starts a node if it is stopped, and reports whether it was.

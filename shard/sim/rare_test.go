@@ -87,11 +87,7 @@ func reaches(t *testing.T, r run, situation rare) bool {
 func (r rare) counter() string { return "rare: " + string(r) }
 
 // countRare counts a situation if it is reached.
-func (w *simWorld) countRare(situation rare, reached bool) {
-	if reached {
-		w.counters[situation.counter()]++
-	}
-}
+func (w *simWorld) countRare(situation rare, reached bool) { w.count(situation.counter(), reached) }
 
 // countingLosses wraps the rule for accepted losses. Only a start reads one against a state that lacks its node: that
 // of the Raft snapshot.

@@ -146,6 +146,7 @@ func (w *simWorld) checkRecoveryStep(n *simNode, before, r *replica.State, out [
 		case fx.Kind == replica.Answer && fx.Reply.Record.Epoch > 0:
 			k.acks = append(k.acks, shard.Position{Epoch: fx.Reply.Record.Epoch, LSN: fx.Reply.Record.LSN})
 		case fx.Kind != replica.Drop && fx.Kind != replica.Wipe:
+		case fx.Aside && n.disk.shards[s].corrupt: // its log says nothing of what it has, and its files stay
 		case k.announced == nil && before.Log.Wiping == 0:
 			own, other := w.worthOf(n.number, s, nil), w.bestCopy(s, n.number)
 			if own.acks > other.acks && w.now <= k.struckAt+noticedWithin {

@@ -86,6 +86,9 @@ func planRecovery(o options, seed uint64, rng *rand.Rand) plan {
 	if o.has(unattended) && o.has(withTears) {
 		return planPowerFailure(p, seed)
 	}
+	if o.has(lastCopy) {
+		return planLastCopy(p, seed)
+	}
 	if o.has(sick) {
 		return planSick(p, seed)
 	}
@@ -284,20 +287,24 @@ func (w *simWorld) hasMajority(selected func(*simNode) bool) bool {
 func (w *simWorld) corruptFiles(n *simNode) {
 	unreadable := drawOne(w.rng, 10, 50, 100)
 	for s, d := range n.disk.shards {
-		if d.last+d.suffix.End == 0 || s != w.moving && w.chance(50) {
-			continue
+		if d.last+d.suffix.End > 0 && (s == w.moving || !w.chance(50)) {
+			w.corruptCopy(n, s, unreadable)
 		}
-
-		w.tracef("shard %d of node %d is now corrupt", s, n.number)
-		d.corrupt = true
-		w.recovery.shards[s].struckAt = w.now
-		for _, id := range sortedKeys(d.records) {
-			if w.chance(unreadable) {
-				delete(d.records, id)
-			}
-		}
-		w.on(n, w.delay(20*ms), func() { w.detectCorruption(n, s) })
 	}
+}
+
+// corruptCopy corrupts what a node has of shard s, and makes a percentage of its records unreadable.
+func (w *simWorld) corruptCopy(n *simNode, s, unreadable int) {
+	w.tracef("shard %d of node %d is now corrupt", s, n.number)
+	d := n.disk.shards[s]
+	d.corrupt = true
+	w.recovery.shards[s].struckAt = w.now
+	for _, id := range sortedKeys(d.records) {
+		if w.chance(unreadable) {
+			delete(d.records, id)
+		}
+	}
+	w.on(n, w.delay(20*ms), func() { w.detectCorruption(n, s) })
 }
 
 // yieldRoom makes a nearly full node give up its WAL and its suffixes.

@@ -46,6 +46,8 @@ func (w *simWorld) fixedVersion() uint64 {
 		return shard.HealingSince
 	case w.options.has(protocol8):
 		return shard.ElementsSince
+	case w.options.has(protocol9):
+		return shard.FieldIndexesSince
 	}
 
 	return shard.NewestVersion

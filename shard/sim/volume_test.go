@@ -48,7 +48,7 @@ func (w *simWorld) remount() {
 // surveyVolume returns what a gateway would learn of the members and the volume.
 func (w *simWorld) surveyVolume(v *simVolume) *spare.Survey {
 	state := w.newest()
-	survey := &spare.Survey{Members: state.Members, Replaced: state.Replaced, Views: state.Views}
+	survey := &spare.Survey{Version: state.Version, Members: state.Members, Replaced: state.Replaced, Views: state.Views}
 	store := spare.Store{Node: v.node.number, Member: v.member, Running: v.mounted || v.joins}
 
 	for s, d := range v.disk.shards {
@@ -72,7 +72,7 @@ func (w *simWorld) attendVolume() (waiting []int) {
 	}
 
 	survey := w.surveyVolume(v)
-	revives := false
+	var revived uint64 // the id under which the volume returns
 	for s, choice := range spare.Choose(survey) {
 		k, d := &w.recovery.shards[s], v.disk.shards[s]
 		lacks := func(at shard.Position) bool { return !holds(d.history, d.last, at) }
@@ -87,8 +87,12 @@ func (w *simWorld) attendVolume() (waiting []int) {
 			w.counters["operator: exports a store that cannot return"]++
 		case choice.Best != nil:
 			waiting = append(waiting, s)
+			if choice.Displaces {
+				w.counters[storeDisplaces]++
+				w.announce(s, v.node.number, survey.Stores[0].Copies[s])
+			}
 			if choice.Remedy == spare.Revive {
-				revives = true
+				revived = choice.Member
 				k.best = worth
 			}
 		case worth.acks > w.bestCopy(s, shard.NoNode).acks:
@@ -97,10 +101,10 @@ func (w *simWorld) attendVolume() (waiting []int) {
 	}
 
 	switch n := v.node; {
-	case revives:
+	case revived != 0:
 		w.counters["operator: revives a store"]++
 		w.kill(n, untilHealed)
-		v.member, v.joins = spare.NextMember(survey, v.member), true
+		v.member, v.joins = revived, true
 		n.member, n.disk = v.member, copyDisk(&v.disk)
 		clear(n.disk.entries)
 		w.boot(n.number)
