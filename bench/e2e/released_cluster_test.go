@@ -109,8 +109,8 @@ func surveyedUser(id string) string {
 }
 
 // exchanges are the requests of a survey, in order, each with the status that shows that a build supports it. They
-// leave no user behind, but the index of emails and a unique constraint. Add entries when a release has a new route;
-// the recorded lists depend on the existing ones.
+// leave no user behind, but two indexes and a unique constraint. Add entries when a release has a new route; the
+// recorded lists depend on the existing ones.
 var exchanges = []struct {
 	method, path, header, body string
 	status                     int
@@ -173,6 +173,9 @@ var exchanges = []struct {
 	{"DELETE", "/admin/private/role", "", "", 200},
 	{"PUT", "/admin/unique/email+ignore-case+per-group?dryRun=true", "", "", 200},
 	{"PUT", "/admin/unique/attributes.logins+each?dryRun=true", "", "", 200},
+	{"PUT", "/admin/indexes/created?dryRun=true", "", "", 200},
+	{"PUT", "/admin/indexes/attributes.org", "", "", 200},
+	{"GET", "/api/user/count?attributes.org=acme", "", "", 200},
 	{"POST", "/admin/loss", "", `{"dryRun":true}`, 200},
 	{"DELETE", "/api/user/a", "", "", 204},
 	{"DELETE", "/api/user/b/", "", "", 204},
@@ -315,7 +318,8 @@ func addTextPort(found offers, c surveyed) {
 
 	for _, line := range []string{"PING", "READY", "STATUS", "VIEW", "SHARDS", "GET " + id, "COUNT", "LIST 0 1", "REPAIR",
 		"WAL 0 1 1", "CONNS", "DIGEST 0", "VERIFY 0", "PURGE survey", "NODES", "MOVES", "INDEX LIST", "INDEX SAMPLE",
-		"CHANGE DRYRUN ADD db-3 127.0.0.1:9", "UNIQUE LIST", "UNIQUE SAMPLE email", "COPIES", "PRIVATE LIST"} {
+		"CHANGE DRYRUN ADD db-3 127.0.0.1:9", "UNIQUE LIST", "UNIQUE SAMPLE email", "COPIES", "PRIVATE LIST",
+		"INDEX ESTIMATE name"} {
 		value := ask(line)
 		if fields, _ := value.(map[string]any); fields["error"] == nil {
 			command := strings.Fields(line)[0]

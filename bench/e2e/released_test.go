@@ -112,7 +112,7 @@ func TestRecordRelease(t *testing.T) {
 	preventFailover(t) // what a failover hides from one survey would be missing from the list
 	running := startSurveyed(t, bin)
 	time.Sleep(3 * time.Second)
-	surveyCluster(t, running) // creates the index and the constraint that later surveys query
+	surveyCluster(t, running) // creates the indexes and the constraint that later surveys query
 	time.Sleep(3 * time.Second)
 	offered := surveyCluster(t, running)
 	for range 3 {
