@@ -43,7 +43,13 @@ func TestSavedSuffixesKeepAttributesAndReservations(t *testing.T) {
 // page ends may differ.
 func (c *testCluster) hasSavedLists(t *testing.T) {
 	t.Helper()
-	for first, want := range c.savedResponses(t, "lists.json") {
+	c.hasLists(t, c.savedResponses(t, "lists.json"))
+}
+
+// hasLists is hasSavedLists for any users, by the path of their first page.
+func (c *testCluster) hasLists(t *testing.T, lists map[string][]string) {
+	t.Helper()
+	for first, want := range lists {
 		var got []string
 		for path := first; path != ""; {
 			page := c.eventually(200, "GET", path, "")

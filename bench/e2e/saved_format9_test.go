@@ -1,0 +1,64 @@
+package e2e
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"tandem/bench/check"
+	"tandem/gateway/api"
+)
+
+// Without db-1's directory, the last changes to the indexed fields of the shards that it led are only in db-0's
+// suffixes.
+func TestSavedFormat9KeepsFieldIndexes(t *testing.T) {
+	t.Parallel()
+	for name, losesLeader := range map[string]bool{"all nodes": false, "without db-1": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			plan, users := unpackSaved(t, 9)
+			if losesLeader {
+				succeed(t, os.RemoveAll(filepath.Join(plan.Dir, "db-1")))
+			}
+			c := startSaved(t, plan)
+
+			c.hasSavedUsers(t, users)
+			c.hasSavedIndexes(t, users)
+			c.servesFromIndexes(t, c.savedResponses(t, "lists.json"))
+			if !losesLeader {
+				c.hasSavedEvents(t, 9)
+				c.continuesSavedBackup(t, "backup-format-3-cabe7a33", 35)
+			}
+			c.hasSavedConstraints(t, users, 2)
+			c.acceptsSavedETag(t, users["u1"])
+		})
+	}
+}
+
+func TestSavedBackupRestoresFieldIndexes(t *testing.T) {
+	t.Parallel()
+	saved, _ := unpackSaved(t, 9)
+	lists := (&testCluster{plan: saved}).savedResponses(t, "restored.json")
+
+	plan := planTest(t, 3)
+	plan.Shards = saved.Shards // a list without an order goes by shard
+	c := startPlan(t, plan)
+	c.mustTandem("restore", "../testdata/saved/backup-format-3-cabe7a33")
+	c.servesFromIndexes(t, lists)
+}
+
+// servesFromIndexes checks that the replicas' indexes match their users, and then is hasLists for queries that an
+// index must serve.
+func (c *testCluster) servesFromIndexes(t *testing.T, lists map[string][]string) {
+	t.Helper()
+	if failures := check.ReplicaFailures(check.Replicas(c.plan.Addrs, patience)); len(failures) > 0 {
+		t.Errorf("got the failures %q, want complete and correct indexes", failures)
+	}
+
+	for path := range lists {
+		awaitText(t, "the source of "+path, func() (string, error) {
+			return c.eventually(200, "GET", path, "").header.Get(api.SourceHeader), nil
+		}, "index")
+	}
+	c.hasLists(t, lists)
+}
