@@ -42,7 +42,7 @@ func (UpgradeCommand) Help() string {
 	return `While versions are mixed, it kills old and new processes, rolls a node and the gateway back, and rebuilds a
 wiped node of each version from the other. Each round is checked as in "bench chaos". Attributes and an index
 of names must be refused until the new protocol is active. An old gateway must then fail for the users that
-have attributes, and the index must serve.
+have attributes, and the index must serve. If the old release has such indexes, it must serve in every round.
 
 Requests may be late, but may fail only while the single gateway restarts or runs the old version. Only a
 --soak above ten minutes, on an idle machine, covers the automatic switch to a new protocol version.`
