@@ -15,6 +15,7 @@ import (
 	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/wire"
+	"tandem/wire/host"
 )
 
 // A snapshot's scan is opened only when its sending begins, not while it is queued. The snapshot that is being sent
@@ -124,6 +125,57 @@ func TestPageIsConsistent(t *testing.T) {
 			}
 		}
 		store.CloseScan(scanned.Scan)
+	}
+}
+
+// A scan waits only for the writes that its replica had when it arrived. Those may not be all the acknowledged ones,
+// unless the view is still the same.
+func TestAQueuedScanDoesNotOutlastItsView(t *testing.T) {
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+
+	for epoch, want := range map[uint64]shard.Refusal{1: 0, 3: shard.Unavailable} {
+		r := New(replica.New(replica.Config{Peer: "db-1", LSN: 5}, 1), wiring.DB, store.Meta{}, index.Built{})
+		step := func(e *replica.Event) (effects []replica.Effect) {
+			e.Now = host.Clock()
+			countEvent(&wiring.Node, &r, e, e.Now)
+			r.state, effects = replica.Step(r.state, e, nil)
+			return effects
+		}
+		lead := func(epoch uint64) {
+			step(&replica.Event{Kind: replica.ViewLearnt, Learnt: &replica.NewView{View: shard.View{Epoch: epoch, Backup: 1}}})
+		}
+		lead(1)
+
+		// The second scan waits for a later write, and so is queued twice.
+		opened := make(chan bus.ShardScan, 2)
+		r.state.Log.Overlay.Written = 3
+		for _, lsn := range []uint64{4, 5} {
+			request := bus.ScanRequest{MinLSN: lsn, Opened: opened, Confirmed: make(chan shard.Reply, 1)}
+			openScan(&wiring.Storage, &r, request, &replica.Event{}, nil)
+		}
+		for queued := host.Clock(); host.Clock() == queued; { // the clock may be coarse
+		}
+		lead(epoch)
+
+		var got []shard.Refusal
+		for _, lsn := range []uint64{4, 5} {
+			r.state.Log.Overlay.Written = lsn
+			for _, request := range takeReadyScans(&r) {
+				for _, e := range openScan(&wiring.Storage, &r, request, &replica.Event{}, nil) {
+					store.CloseScan((<-opened).Scan)
+					effects := step(e)
+					answer := slices.IndexFunc(effects, func(fx replica.Effect) bool { return fx.Kind == replica.Answer })
+					got = append(got, effects[answer].Reply.Refusal)
+				}
+			}
+		}
+
+		if !slices.Equal(got, []shard.Refusal{want, want}) {
+			t.Errorf("from epoch 1 to %d: got the refusals %v, want %v for both scans", epoch, got, want)
+		}
+		if r.requests.List != 2 {
+			t.Errorf("from epoch 1 to %d: counted %d lists, want 2", epoch, r.requests.List)
+		}
 	}
 }
 
