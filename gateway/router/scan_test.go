@@ -63,8 +63,8 @@ func TestParametersOfProtocol5StillReachItsNodes(t *testing.T) {
 	}
 }
 
-// termsAtNode returns the terms that a node tests after it has received a search in a protocol version.
-func termsAtNode(t *testing.T, sent *wire.Message, version uint64) []search.Term {
+// asReceived returns a message as a node decodes it in a protocol version.
+func asReceived(t *testing.T, sent *wire.Message, version uint64) *wire.Message {
 	t.Helper()
 	codec := wire.NewCodec().As(version)
 	frame := codec.AppendFrame(nil, sent)
@@ -77,6 +77,13 @@ func termsAtNode(t *testing.T, sent *wire.Message, version uint64) []search.Term
 		t.Fatal(err)
 	}
 
+	return &m
+}
+
+// termsAtNode returns the terms that a node tests after it has received a search in a protocol version.
+func termsAtNode(t *testing.T, sent *wire.Message, version uint64) []search.Term {
+	t.Helper()
+	m := asReceived(t, sent, version)
 	if m.Selection != nil {
 		return m.Selection.Terms
 	}
