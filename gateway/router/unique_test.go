@@ -179,6 +179,23 @@ func TestADeadlineBeforeTheUsersWriteLeavesNoDoubt(t *testing.T) {
 	}
 }
 
+// The direct transport's caller can give up while it waits for a slot, or between two steps.
+func TestACanceledWaveSendsNothing(t *testing.T) {
+	r := newUniqueRig(t, ample)
+	close(r.cancel)
+	for _, op := range []wire.Op{wire.Create, wire.Delete} {
+		if got := r.do(r.write(op, r.ada, r.email)); !errors.Is(got.Err, ErrDeadline) || got.UncertainAttempts != 0 {
+			t.Errorf("got %+v, want a deadline without uncertain attempts", got)
+		}
+	}
+
+	r.cancel = nil
+	r.must(wire.Missing, lookUpEmail(r.email)) // it follows any reservation on its link
+	if sent := writeIDs(r.nodes[0]); len(sent) > 0 {
+		t.Errorf("sent %d reservations", len(sent))
+	}
+}
+
 func TestAnUnansweredUserWriteIsUncertain(t *testing.T) {
 	r := newUniqueRig(t, ample)
 	r.nodes[1].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {

@@ -1,0 +1,137 @@
+package rest
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/api"
+	"tandem/gateway/gatewaytest/fake"
+	"tandem/gateway/router"
+	"tandem/shard/admit"
+	"tandem/wire"
+	"tandem/wire/host"
+)
+
+const (
+	deleteLine = `{"op":"delete","user":{"id":"a"}}`
+
+	// longWait is longer than router.Budget, also by the kernel's coarse clock.
+	longWait = router.Budget + 100*time.Millisecond
+)
+
+// bodyWithHook calls a function before each read.
+type bodyWithHook struct {
+	io.ReadCloser
+	hook func()
+}
+
+func (b bodyWithHook) Read(p []byte) (int, error) {
+	b.hook()
+	return b.ReadCloser.Read(p)
+}
+
+func TestAWriteThatHasWaitedIsNotBegunIfItsClientHasLeft(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		path, header, body string
+
+		// isLarge emulates a body that exceeds the socket's buffer: its end arrives only once the gateway reads.
+		isLarge bool
+		delay   func(*rig) // runs before the handler
+	}{
+		"a user in its socket":  {"/api/user", "", ada, true, func(*rig) { time.Sleep(longWait) }},
+		"a batch in its socket": {"/api/user/batch", "", deleteLine, true, func(*rig) { time.Sleep(longWait) }},
+		"for a batch slot": {"/api/user/batch", "", deleteLine, true, func(r *rig) {
+			for range maxBatches {
+				r.service.batches <- struct{}{}
+			}
+			time.AfterFunc(longWait, func() { <-r.service.batches })
+		}},
+		"for its turn": {"/api/user/batch", "Priority: u=7\r\n", deleteLine, false, func(r *rig) {
+			began := admission.AwaitTurn(r.service.Gate, 100*admit.TurnLines)
+			r.Do("GET", "/api/user/a", "") // bulk work yields only while there is other work
+			time.AfterFunc(longWait, func() { admission.EndTurn(r.service.Gate, 100*admit.TurnLines, began) })
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newPatientRig(t, 0)
+			server := httptest.NewUnstartedServer(nil)
+			server.Listener = admission.Listener{Listener: server.Listener}
+			conn, err := net.Dial("tcp", server.Listener.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			body := c.body + strings.Repeat(" ", api.SmallBodyBytes)
+			fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: test\r\n%sContent-Length: %d\r\n\r\n%s", c.path, c.header,
+				len(body)+1, body)
+
+			routes, served := Routes(r.service), make(chan struct{})
+			server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
+				defer close(served)
+				leave := sync.OnceFunc(func() {
+					fmt.Fprint(conn, " ")
+					conn.Close()
+					fake.Eventually(func() bool { return admission.HasLeft(request, admission.PeerOfRequest(request)) })
+				})
+				if !c.isLarge {
+					leave()
+				}
+
+				// On the fast path, no context tells the handler.
+				request = request.WithContext(context.WithoutCancel(request.Context()))
+				request.Body = bodyWithHook{request.Body, leave}
+				c.delay(r)
+				routes.ServeHTTP(w, request)
+			})
+			server.Start()
+			defer server.Close()
+
+			<-served
+			mustHaveSentNoWrite(r)
+		})
+	}
+}
+
+// mustHaveSentNoWrite first reads from each node, so that any write that is still queued at a link arrives.
+func mustHaveSentNoWrite(r *rig) {
+	r.T.Helper()
+	for node := range r.nodes {
+		r.Do("GET", "/api/user/"+r.idLedBy(node, "u"), "")
+	}
+	if writes := writesSeen(r); len(writes) > 0 {
+		r.T.Errorf("sent the write %+v", writes[0].Record)
+	}
+}
+
+// In HTTP/1, the client may only have closed its side. A canceled stream of HTTP/2 leaves no doubt.
+func TestOnlyHTTP1GivesAClosedConnectionTime(t *testing.T) {
+	t.Parallel()
+	closed, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	for major, wantAtOnce := range map[int]bool{1: false, 2: true} {
+		request := httptest.NewRequestWithContext(closed, "POST", "/api/user/batch", nil)
+		request.ProtoMajor = major
+		c := newCall(httptest.NewRecorder(), request, "", wire.RequestID{})
+		uploaded := host.Clock()
+		startAfterBody(c, 0)
+
+		if got := c.hasLeft(uploaded + int64(router.Budget)); got != wantAtOnce {
+			t.Errorf("HTTP/%d: within the budget, the client counts as gone: %v, want %v", major, got, wantAtOnce)
+		}
+		if !c.hasLeft(host.Clock() + int64(longWait)) {
+			t.Errorf("HTTP/%d: after the budget, the client still counts as present", major)
+		}
+	}
+}
