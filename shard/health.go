@@ -156,7 +156,8 @@ func NodeChecks(p NodeStatus) []Check {
 	case p.Waiting != "":
 		views = "it has not opened its data yet"
 	case p.Drained:
-		views = "it has been drained and has left the cluster; stop it and delete its data directory once the cluster is healthy"
+		views = "it has been drained and has left the cluster; " +
+			`keep it and its data directory until "tandem nodes list --removed" says that they can go`
 	case p.Replaced != "":
 		views = p.Replaced
 	case p.Joins:

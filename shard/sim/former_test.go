@@ -140,6 +140,10 @@ func (w *simWorld) removalsIn(n *simNode, out []views.Effect) (nodes []int) {
 // checkRemoval checks a Raft leader's proposal to remove a node. Every shard must just have been served, and the node
 // must have no copy left, unless that leader has not heard from it for a long time.
 func (w *simWorld) checkRemoval(leader, n *simNode) {
+	if leader.maxVersion < shard.AnswersSince { // the rule is new in that release
+		return
+	}
+
 	w.counters["giving up: a node's removal is proposed"]++
 	limit := removedWithin + 2*leader.patience
 
