@@ -11,6 +11,9 @@ import (
 	"tandem/wire"
 )
 
+// maxRemoved limits the length of ViewSet.Removed.
+const maxRemoved = 16
+
 // errInvalidRoster marks a list of nodes that no cluster can have.
 var errInvalidRoster = errors.New("received an invalid list of nodes")
 
@@ -74,6 +77,10 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 
 	startsOver := set.forgotAt > old.forgotAt || set.recovered > old.recovered
 
+	if set.Cluster == old.Cluster {
+		set.Removed = removedNodes(old, set.Topology.Slots)
+	}
+
 	var started, retired []*Link
 	set.Nodes = make([]Node, shard.MaxNodes)
 	for node := range set.Nodes {
@@ -111,6 +118,16 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 		running[link.name]++
 		go runLink(router, link)
 	}
+}
+
+// removedNodes returns ViewSet.Removed for the set that follows old, and has the given slots. A node is forgotten once
+// another has its name, because advice could not tell the two apart.
+func removedNodes(old *ViewSet, slots []shard.Slot) []shard.Slot {
+	removed := slices.DeleteFunc(slices.Concat(old.Removed, old.Topology.Slots), func(slot shard.Slot) bool {
+		return slot.Status == shard.SlotEmpty || shard.SlotOf(slots, slot.Name) != shard.NoNode
+	})
+
+	return removed[max(0, len(removed)-maxRemoved):]
 }
 
 // countEndedLink records that a retired link has stopped.

@@ -149,3 +149,30 @@ func TestRosterAloneLeadsToNoOtherCluster(t *testing.T) {
 		t.Error("the gateway does not follow a cluster that was rebuilt and has grown again")
 	}
 }
+
+func TestRemovedNodesAreRememberedUntilTheirNamesReturn(t *testing.T) {
+	router := &Router{Views: NewViews(resizedSet())}
+	publish := func(names ...string) []string {
+		set := CurrentViews(router.Views)
+		set.Topology.Slots = nil
+		for _, name := range names {
+			set.Topology.Slots = append(set.Topology.Slots, shard.Slot{Name: name, Status: shard.SlotActive})
+		}
+		publishNodes(router, set, nil)
+
+		return shard.NamesOf(router.Views.Load().Removed)
+	}
+
+	if got := publish("db-0", "db-2"); !slices.Equal(got, []string{"db-3", "db-4"}) {
+		t.Errorf("got %v, want db-3 and db-4", got)
+	}
+	if got := publish("db-0", "db-3"); !slices.Equal(got, []string{"db-4", "db-2"}) {
+		t.Errorf("got %v, want db-4 and db-2", got)
+	}
+	for i := range maxRemoved {
+		publish(strings.Repeat("x", i+1))
+	}
+	if got := publish(); len(got) != maxRemoved || got[0] != "x" {
+		t.Errorf("got %v, want the last %d", got, maxRemoved)
+	}
+}

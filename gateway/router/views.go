@@ -42,6 +42,9 @@ type ViewSet struct {
 	// longer in use, because a node sends its topology before its views.
 	Nodes []Node
 
+	// Removed has the last nodes that the gateway has seen leave, oldest first. They may still run, and have copies.
+	Removed []shard.Slot
+
 	Cluster  [16]byte // the incarnation (UUID) of the served cluster; zero until one is chosen
 	Reported string   // the incarnation that each node reported, as text for logs and errors
 	Late     bool     // majorityTimeout has passed, so the gateway no longer waits for a majority of the nodes
