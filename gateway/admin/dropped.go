@@ -60,10 +60,15 @@ func leftoverNotes(status textapi.Status, lost []api.LostShard) (notes []string)
 }
 
 // formerStoreHints names the stores that a node has set aside, because nothing else shows that one was replaced.
-func formerStoreHints(status textapi.Status) (hints []string) {
+// atRisk says whether isAtRisk holds for any shard.
+func formerStoreHints(status textapi.Status, atRisk bool) (hints []string) {
+	action := "delete %s once the cluster is healthy and no user is missing"
+	if atRisk {
+		action = "keep %s, because not every shard is served from two replicas in sync"
+	}
+
 	for _, path := range status.FormerStores {
-		hints = append(hints, fmt.Sprintf("%s keeps a former store, which is never purged: delete %s once the cluster is "+
-			"healthy and no user is missing", status.Node, path))
+		hints = append(hints, status.Node+" keeps a former store, which is never purged: "+fmt.Sprintf(action, path))
 	}
 
 	return hints

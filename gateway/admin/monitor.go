@@ -116,6 +116,7 @@ func runMonitor(monitor *Monitor) {
 		var copies CopySurvey
 		if slices.ContainsFunc(overview.Shards, isDown) {
 			copies = SurveyCopies(Cluster{monitor.router, monitor.certs}, overview.Nodes)
+			overview.Hints = append(overview.Hints, removedNodeHints(copies)...)
 		}
 		overview.Health, overview.Findings = diagnose(&overview, copies, JudgeCopies(copies))
 

@@ -25,6 +25,8 @@ type shardFacts struct {
 	lagging string // the backup's name, if it is out of sync
 	repair  repairStatus
 	move    *textapi.Progress
+
+	leaderServes, backupServes bool
 }
 
 // DescribeNodes combines a cluster state with what the nodes report about themselves.
@@ -46,6 +48,14 @@ func DescribeNodes(survey NodeSurvey, state *textapi.Nodes) api.ClusterNodes {
 		described.Operation = o
 		o.Stalled, o.Action = findStall(described, facts)
 		o.Action = withCancel(o, o.Action)
+
+		// Every removal waits for a moment, whatever else is wrong. So only MarkIdle calls that a stall.
+		if o.Leaving != "" && len(o.Moves) == 0 {
+			wait := removalWait(survey, o.Leaving, facts, shardProblems(described, facts))
+			o.Waiting = cmp.Or(wait.What, o.Waiting)
+			o.IdleAction = cmp.Or(withCancel(o, wait.Action), o.Action)
+			o.Stalled, o.Action = "", ""
+		}
 
 		for _, n := range described.Nodes {
 			switch {
@@ -118,6 +128,10 @@ func gatherFacts(survey NodeSurvey) map[int]shardFacts {
 			}
 			if replica.Role == "leader" {
 				f.leader = r.route.Name
+			}
+			if complete && !replica.Stalled {
+				f.leaderServes = f.leaderServes || replica.Role == "leader"
+				f.backupServes = f.backupServes || replica.Role == "backup"
 			}
 			if replica.Role == "leader" && !replica.InSync {
 				f.lagging = replica.Peer

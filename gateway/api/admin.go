@@ -16,6 +16,14 @@ type ClusterNodes struct {
 	Nodes     []ClusterNode  `json:"nodes"`
 	Ring      []string       `json:"ring"` // node names in ring order, as they will be after Operation
 	Operation *NodeOperation `json:"operation,omitempty"`
+	Removed   []RemovedNode  `json:"removed,omitempty"` // only with ?removed=true, and only those that the gateway knows
+}
+
+// RemovedNode says whether the data directory of a node that has left the cluster is still needed.
+type RemovedNode struct {
+	Name      string    `json:"name"`
+	Deletable bool      `json:"deletable"`
+	Reasons   []Finding `json:"reasons,omitempty"` // why it is not
 }
 
 // ClusterNode describes one node.
@@ -66,6 +74,7 @@ type NodeOperation struct {
 
 	ReplicasLeft float64       `json:"-"` // MovesLeft plus Repairs, minus the fraction of each that is already copied
 	Idle         time.Duration `json:"-"` // since the gateway last saw progress
+	IdleAction   string        `json:"-"` // what to do if Waiting lasts, if that is known
 }
 
 // NextMove returns the move that is running, or else the first one, or else the zero value.

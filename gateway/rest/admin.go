@@ -17,6 +17,9 @@ import (
 
 const nodesPath = "/admin/nodes"
 
+// nodesParameters are the query parameters of GET /admin/nodes. Each is a boolean.
+var nodesParameters = []string{"removed"}
+
 // maxChangeBytes limits the body of POST /admin/nodes and /admin/loss.
 const maxChangeBytes = api.SmallBodyBytes
 
@@ -26,7 +29,11 @@ func clusterOf(service *Service) admin.Cluster {
 }
 
 // serveNodes handles GET /admin/nodes.
-func serveNodes(service *Service, _ *call) response {
+func serveNodes(service *Service, c *call) response {
+	if invalid := booleanProblem(c, nodesParameters); invalid != nil {
+		return *invalid
+	}
+
 	survey := admin.SurveyNodes(clusterOf(service), admin.Change{})
 	if survey.Latest == nil {
 		return problem(api.CodeUnavailable, admin.NodeSilence(survey))
@@ -34,8 +41,22 @@ func serveNodes(service *Service, _ *call) response {
 
 	nodes := admin.DescribeNodes(survey, survey.Latest)
 	admin.MarkIdle(nodes.Operation, service.Monitor.NodeOperation.Load())
+	if c.query.Get("removed") == "true" { // only on request, because a machine that is gone costs a timeout
+		nodes.Removed = admin.JudgeRemoved(survey, nodes)
+	}
 
 	return jsonResponse(nodes)
+}
+
+// booleanProblem returns the response for a request in which one of the named query parameters is no boolean, or nil.
+func booleanProblem(c *call, names []string) *response {
+	for _, name := range names {
+		if value := c.query.Get(name); c.query.Has(name) && value != "true" && value != "false" {
+			return parameterProblem([]api.FieldError{{Field: name, Detail: "expected true or false"}})
+		}
+	}
+
+	return nil
 }
 
 // changeNodes handles POST /admin/nodes. It always sends the change to the cluster as a dry run first, and checks the
@@ -186,10 +207,8 @@ func changeIndex(noun, verb string) handler {
 		if err := check(c.pathID); err != nil {
 			return problem(api.CodeInvalidParameter, err.Error())
 		}
-		for _, name := range createIndexParameters {
-			if value := c.query.Get(name); c.query.Has(name) && value != "true" && value != "false" {
-				return *parameterProblem([]api.FieldError{{Field: name, Detail: "expected true or false"}})
-			}
+		if invalid := booleanProblem(c, createIndexParameters); invalid != nil {
+			return *invalid
 		}
 
 		dryRun := c.query.Get("dryRun") == "true"

@@ -314,3 +314,19 @@ func TestTheIDOfAPurgeCannotCarryAnotherCommand(t *testing.T) {
 		r.Must(400, "PUT", "/purge/"+id, "")
 	}
 }
+
+func TestRemovedNodesAreJudgedOnRequest(t *testing.T) {
+	t.Parallel()
+	r := newNodesRig(t)
+	state := textapi.Nodes{Index: 9, Nodes: r.after.Nodes[:2], Ring: r.after.Ring[:2]}
+	fake.SetScript(script{"NODES": state}, r.nodes[0])
+	r.nodes[2].Listener.Close()
+
+	r.Must(400, "GET", nodesPath+"?removed=yes", "")
+	for query, want := range map[string]bool{"": false, "?removed=true": true} {
+		got := r.Must(200, "GET", nodesPath+query, "").Body
+		if strings.Contains(got, `"removed":[{"name":"db-2","deletable":false,"reasons":[{`) != want {
+			t.Errorf("%q: got %s, want a verdict on db-2: %t", query, got, want)
+		}
+	}
+}
