@@ -84,7 +84,8 @@ func parseNewNode(text string) (newNode, error) {
 
 // nodesListFlags are the flags of "tandem nodes list".
 type nodesListFlags struct {
-	Watch bool `help:"Show progress until the running operation has finished." aliases:"wait" env:"-"`
+	Watch   bool `help:"Show progress until the running operation has finished." aliases:"wait" env:"-"`
+	Removed bool `help:"Also say whether the data directories of removed nodes can be deleted." env:"-"`
 }
 
 // addFlags are the flags of "tandem nodes add".
@@ -135,11 +136,20 @@ func (nodes nodesCommands) Run(std command.Streams, parsed *kong.Context) error 
 		cluster = result.After
 		err = printResult(out, result, planText(change, result), adviceAfterChange(change, result, waits))
 	} else {
-		cluster, err = httpapi.Nodes(gateway)
+		list := httpapi.Nodes
+		if nodes.List.Removed {
+			list = httpapi.NodesWithRemoved
+		}
+		cluster, err = list(gateway)
 		if err != nil {
 			return requestFailure(err)
 		}
-		err = printResult(out, cluster, nodesTable(cluster), adviceWhileRunning(cluster, waits))
+
+		advice := adviceWhileRunning(cluster, waits)
+		if nodes.List.Removed {
+			advice += removedText(cluster.Removed)
+		}
+		err = printResult(out, cluster, nodesTable(cluster), advice)
 	}
 	if err != nil || !waits || cluster.Operation == nil {
 		return err
@@ -175,6 +185,7 @@ func requestedChange(nodes nodesCommands, name string) (_ api.NodeChange, _ chan
 const (
 	watchPollInterval = 500 * time.Millisecond
 	watchPatience     = 5 * time.Minute // how long the gateway or the cluster may be unavailable
+	settlePolls       = 8               // for how many polls a reason to keep a directory must last before it is reported
 
 	stoppedWatching = "stopped watching, but the operation continues"
 )
@@ -214,6 +225,7 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 		o := cluster.Operation
 		if o == nil || !continues(o, watched) {
 			cancelled := wasCancelled(first, last, cluster)
+			cluster.Removed = awaitDeletable(gateway, absent(nodeNames(first), cluster))
 			if err := printResult(out, cluster, "", outcomeText(first, cluster, cancelled)); err != nil {
 				return err
 			}
@@ -235,6 +247,26 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 			}
 		}
 	}
+}
+
+// awaitDeletable asks whether the directories of the named nodes, which have just left, can be deleted. It asks again
+// for a while if not, because a shard is briefly unserved in a handover. The result omits a node without an answer.
+func awaitDeletable(gateway httpapi.Client, names []string) (removed []api.RemovedNode) {
+	isOther := func(n api.RemovedNode) bool { return !slices.Contains(names, n.Name) }
+	isKept := func(n api.RemovedNode) bool { return !n.Deletable }
+
+	unsettled := len(names) > 0
+	for poll := 0; unsettled && poll < settlePolls; poll++ {
+		time.Sleep(watchPollInterval) // at first too, because a node may still be setting its last copy aside
+		cluster, err := httpapi.NodesWithRemoved(gateway)
+		if err != nil {
+			break
+		}
+		removed = slices.DeleteFunc(cluster.Removed, isOther)
+		unsettled = slices.ContainsFunc(removed, isKept)
+	}
+
+	return removed
 }
 
 // continues reports whether o is the watched operation, which may have been extended or cancelled since. Either way

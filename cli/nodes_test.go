@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -70,6 +71,16 @@ func clusterOf(revision uint64, o *api.NodeOperation, names ...string) api.Clust
 	return c
 }
 
+// withRemoved returns a response to the question about removed nodes. The named ones are deletable without reasons.
+func withRemoved(reasons []api.Finding, names ...string) api.ClusterNodes {
+	c := clusterOf(3, nil, "db-0")
+	for _, name := range names {
+		c.Removed = append(c.Removed, api.RemovedNode{Name: name, Deletable: reasons == nil, Reasons: reasons})
+	}
+
+	return c
+}
+
 func applied(after api.ClusterNodes) api.NodeChangeResult {
 	return api.NodeChangeResult{Applied: true, After: after}
 }
@@ -92,6 +103,9 @@ func TestNodesCommands(t *testing.T) {
 	plan := api.NodePlan{Replicas: 12, Bytes: 3 << 29, Seconds: 90, EndsDowngrade: true,
 		Space: []api.NodeSpace{{Node: "db-3", Replicas: 12}}}
 
+	gone, kept := withRemoved(nil, "db-3"), withRemoved([]api.Finding{{What: "why", Action: "this"}}, "db-3")
+	drained := clusterOf(2, nil, three...)
+
 	const add = "add db-3=127.0.0.1:7403"
 	for name, c := range map[string]struct {
 		args      string
@@ -113,10 +127,20 @@ func TestNodesCommands(t *testing.T) {
 		"set-address": {"set-address db-1 localhost:1", []any{applied(clusterOf(1, nil, three...))}, 0,
 			[]string{`{"action":"set-address","node":"db-1","address":"localhost:1"}`, "with its data directory"}},
 
-		"watch a drain": {"drain db-3 --watch", []any{applied(draining), clusterOf(2, nil, three...)}, 0,
+		"watch a drain": {"drain db-3 --watch", []any{applied(draining), drained, gone}, 0,
 			[]string{"db-3 can be stopped and its data directory deleted"}},
+		"a handover after a drain": {"drain db-3 --wait", []any{applied(draining), drained, kept, gone}, 0,
+			[]string{"db-3 can be stopped and its data directory deleted"}},
+		"a drained node is needed": {"drain db-3 --wait",
+			append([]any{applied(draining), drained}, slices.Repeat([]any{kept}, settlePolls)...), 0,
+			[]string{"but keep its data directory:\n- why\n  to do: this\nCheck again"}},
+		"an earlier gateway": {"drain db-3 --wait", []any{applied(draining), drained, 400}, 0,
+			[]string{"cannot say whether the data directory of db-3 is still needed. Keep it until"}},
+		"finished at once": {"cancel", []any{applied(drained)}, 0, []string{`nodes list --removed" says whether`}},
+		"list removed":     {"list --removed", []any{kept}, 0, []string{"db-3 has left the cluster, but keep"}},
+		"none is known":    {"list --removed", []any{drained}, 0, []string{"knows of no removed node. Keep"}},
 		"watch past an extension": {"drain db-3 --wait",
-			[]any{applied(draining), extended, clusterOf(3, nil, "db-0", "db-2", "db-4")}, 0,
+			[]any{applied(draining), extended, clusterOf(3, nil, "db-0", "db-2", "db-4"), gone}, 0,
 			[]string{"replace db-1 and db-3 with db-4", "stalled: why\n  to do: this", "Finished: drain db-3"}},
 		"no wait": {add + " --no-wait", []any{applied(adding)}, 0, []string{"Follow the operation"}},
 		"watch past an outdated state": {add + " --wait",
@@ -124,15 +148,15 @@ func TestNodesCommands(t *testing.T) {
 			[]string{"stalled: the disk is full", "Finished: add db-3"}},
 		"watch past a restart": {"list --watch", []any{adding, http.StatusInternalServerError, hangUp,
 			clusterOf(2, nil, four...)}, 0, []string{"retrying", "Finished: add db-3"}},
-		"cancelled": {add + " --watch", []any{applied(adding), undoing, clusterOf(3, nil, three...)}, exitCancelled,
+		"cancelled": {add + " --watch", []any{applied(adding), undoing, clusterOf(3, nil, three...), gone}, exitCancelled,
 			[]string{"undo add db-3", "Cancelled: add db-3", "db-3 can be stopped"}},
-		"cancelled between two polls": {"list --watch", []any{adding, clusterOf(3, nil, three...)}, exitCancelled, nil},
-		"watch a cancellation": {"cancel --wait", []any{applied(undoing), clusterOf(3, nil, three...)}, 0,
+		"cancelled between two polls": {"list --watch", []any{adding, clusterOf(3, nil, three...), gone}, exitCancelled, nil},
+		"watch a cancellation": {"cancel --wait", []any{applied(undoing), clusterOf(3, nil, three...), gone}, 0,
 			[]string{"Finished: undo add db-3", "db-3 can be stopped"}},
-		"the joiner is replaced": {"list --watch", []any{adding, superseded, withOther}, 0,
+		"the joiner is replaced": {"list --watch", []any{adding, superseded, withOther, gone}, 0,
 			[]string{"changed by a later command", "db-3 can be stopped", "db-4 is in service"}},
-		"replaced between two polls": {"list --watch", []any{adding, withOther}, 0, nil},
-		"replaced, then cancelled": {"list --watch", []any{adding, superseded, clusterOf(3, nil, three...)},
+		"replaced between two polls": {"list --watch", []any{adding, withOther, gone}, 0, nil},
+		"replaced, then cancelled": {"list --watch", []any{adding, superseded, clusterOf(3, nil, three...), gone},
 			exitCancelled, nil},
 		"drained, then added again": {"list --watch", []any{draining, adding, clusterOf(3, nil, four...)}, 0, nil},
 

@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"fmt"
 	"slices"
 
 	"tandem/gateway/api"
+	"tandem/wire/proc"
 )
 
 // A cluster does not remember how an operation ended, so a watcher infers it from three states: the first and the last
@@ -51,7 +53,7 @@ func outcomeText(first, end api.ClusterNodes, cancelled bool) string {
 	text += ". Ring: " + ringText(end) + "\n"
 
 	for _, name := range absent(nodeNames(first), end) {
-		text += name + " can be stopped and its data directory deleted.\n"
+		text += directoryAdvice(name, end.Removed)
 	}
 	for _, n := range end.Nodes {
 		_, known := findNode(first, n.Name)
@@ -59,6 +61,42 @@ func outcomeText(first, end api.ClusterNodes, cancelled bool) string {
 		if n.Status == "active" && (joined || !known) {
 			text += n.Name + " is in service. Nothing needs a restart; add it to your monitoring.\n"
 		}
+	}
+
+	return text
+}
+
+// deletionCondition says when to delete the directory of a node about which the gateway says nothing.
+const deletionCondition = "until \"%s status\" shows a healthy cluster and no user is missing.\n"
+
+// directoryAdvice says what to do with the data directory of a node that has left. Nothing else permits deleting one.
+func directoryAdvice(name string, removed []api.RemovedNode) string {
+	at := slices.IndexFunc(removed, func(n api.RemovedNode) bool { return n.Name == name })
+	switch {
+	case at < 0:
+		return fmt.Sprintf("The gateway cannot say whether the data directory of %s is still needed. Keep it "+
+			deletionCondition, name, proc.Program())
+	case removed[at].Deletable:
+		return name + " can be stopped and its data directory deleted.\n"
+	}
+
+	text := name + " has left the cluster, but keep its data directory:\n"
+	for _, reason := range removed[at].Reasons {
+		text += "- " + reason.What + "\n  to do: " + reason.Action + "\n"
+	}
+
+	return text + fmt.Sprintf("Check again with \"%s nodes list --removed\".\n", proc.Program())
+}
+
+// removedText returns what "nodes list --removed" adds to the list.
+func removedText(removed []api.RemovedNode) (text string) {
+	if len(removed) == 0 {
+		return fmt.Sprintf("The gateway knows of no removed node. Keep the data directory of any "+deletionCondition,
+			proc.Program())
+	}
+
+	for _, n := range removed {
+		text += directoryAdvice(n.Name, removed)
 	}
 
 	return text
