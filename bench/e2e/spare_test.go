@@ -63,3 +63,35 @@ func TestAcceptLossKeepsASetAsideCopy(t *testing.T) {
 		t.Errorf("%s was not moved back", aside[0])
 	}
 }
+
+// As above, but the new store of db-0 joins first, so the vanished store of db-1 is the lone leader.
+func TestARemountedCopyDisplacesALostLeader(t *testing.T) {
+	t.Parallel()
+	plan := planWithoutFailover(t, 5) // shards 0 and 5 must be in sync when their nodes are killed
+	plan.Shards = 10
+	c := startPlan(t, plan)
+	users := createMany(t, c, 0, 200)
+	c.settle()
+	c.stop(1)
+	volume := c.copyDataDir(1)
+	c.wipe(1)
+	c.start(1)
+	c.settle()
+
+	c.killNodes()
+	c.wipe(0)
+	for _, i := range []int{0, 2, 3, 4} {
+		c.relaunch(i)
+	}
+	c.awaitAdvice("backup db-0: intact", "leader db-1: unreachable")
+	c.restoreDataDir(1, volume)
+	c.relaunch(1)
+	c.awaitAdvice("leader db-1: intact in the former store", "`tandem accept-loss --shards 0,5 --dry-run`")
+
+	c.acceptLoss(5, "--shards 0", "would also lead shard 5")
+	c.acceptLoss(0, "", "Shard 0 continues from the copy on db-1", "Shard 5 continues")
+	c.awaitHealthyWith(users)
+	c.kill(1)
+	c.start(1)
+	c.awaitHealthyWith(users)
+}

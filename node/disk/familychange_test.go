@@ -261,3 +261,25 @@ func TestLostWritesAreDroppedOnlyOnceTheyAreSetAside(t *testing.T) {
 		t.Errorf("got %d bytes of room, want %d: the copy never yields", got, want)
 	}
 }
+
+func TestACopyIsSetAsideBeforeItIsWiped(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	stored := startDisk(t, w)
+	aside := store.Part{Change: store.FlushCopy, AtOnce: true, Aside: true}
+	w.Disk <- []store.Part{writePart(w.DB, 0, 9), aside, store.WipePart(0, store.FamilyID(w.DB, 0))}
+	awaitReports(t, stored, 3)
+	nodetest.AwaitRocksDB(t, &w.Storage)
+
+	copies := *w.Aside.Load()
+	if len(copies) != 1 {
+		t.Fatalf("got the dropped copies %+v, want one", copies)
+	}
+	kept, err := store.OpenAsideCopy(copies[0].Path)
+	defer store.CloseStopped(kept)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !hasWrite(t, kept.DB, 0, 9) || hasWrite(t, w.DB, 0, 9) {
+		t.Error("want the write in the dropped copy, and only there")
+	}
+}

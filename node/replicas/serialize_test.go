@@ -39,7 +39,7 @@ func TestSnapshotsAreStored(t *testing.T) {
 		r := &Replica{state: replica.State{Shard: s}, db: wiring.DB, enabled: &index.Enabled{}}
 		parts := slices.Concat(
 			partsOf(serializeEntries, r, &replica.Effect{Entries: old}, 1),
-			partsOf(serializeWipe, r, nil, 1),
+			partsOf(serializeWipe, r, &replica.Effect{}, 1),
 			partsOf(serializeSnapshotUsers, r, &replica.Effect{Records: records}, 1),
 			partsOf(serializeSnapshotWindow, r, &replica.Effect{Entries: earlier}, now),
 			partsOf(serializeSnapshotWindow, r, &replica.Effect{Entries: expired}, now-shard.RememberFor),
