@@ -90,16 +90,12 @@ func directoryAdvice(name string, removed []api.RemovedNode) string {
 
 // removedText returns what "nodes list --removed" adds to the list.
 func removedText(removed []api.RemovedNode) (text string) {
-	if len(removed) == 0 {
-		return fmt.Sprintf("The gateway knows of no removed node. Keep the data directory of any "+deletionCondition,
-			proc.Program())
-	}
-
 	for _, n := range removed {
 		text += directoryAdvice(n.Name, removed)
 	}
 
-	return text
+	return text + fmt.Sprintf("A gateway that restarts forgets removed nodes. Keep the data directory of any that is "+
+		"not listed "+deletionCondition, proc.Program())
 }
 
 func nodeNames(cluster api.ClusterNodes) (names []string) {

@@ -237,7 +237,7 @@ func TestAFormerStoreIsReportedOnce(t *testing.T) {
 		leftOut         []string
 		want            []string
 	}{
-		{"node db-2", "store: …", nil, []string{"checks below", "replaced by another node, just stop it"}},
+		{"node db-2", "store: …", nil, []string{"checks below", "--removed`, and then stop it"}},
 		{"to node db-2", "name: …", []string{"db-2"}, []string{"checks below", "left db-2 out, so stop it"}},
 		{"to node db-1", "name: …", nil, []string{"check --name", "checks below", "directory away"}},
 		{"node db-2", "lease: …", nil, []string{"--lease", "checks below", "directory away"}},

@@ -114,9 +114,10 @@ func runMonitor(monitor *Monitor) {
 		}
 
 		var copies CopySurvey
-		if slices.ContainsFunc(overview.Shards, isDown) {
+		down := slices.ContainsFunc(overview.Shards, isDown)
+		if down || slices.ContainsFunc(overview.Nodes, rejectsStore) {
 			copies = SurveyCopies(Cluster{monitor.router, monitor.certs}, overview.Nodes)
-			overview.Hints = append(overview.Hints, removedNodeHints(copies)...)
+			overview.Hints = append(overview.Hints, removedNodeHints(copies, down)...)
 		}
 		overview.Health, overview.Findings = diagnose(&overview, copies, JudgeCopies(copies))
 

@@ -2,6 +2,9 @@ package admin
 
 import (
 	"fmt"
+	"io"
+	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -97,7 +100,7 @@ func TestARemovedNodesDirectoryIsDeletableOnlyIfNothingNeedsIt(t *testing.T) {
 		want    string // in the reasons; "" if there must be none
 	}{
 		"healthy":              {func(removalRig) {}, ""},
-		"stopped":              {stop, ""},
+		"stopped":              {stop, "does not say what it has"},
 		"a leftover":           {withAside(textapi.AsideCopy{Leftover: true}), ""},
 		"its address is taken": {responding("STATUS", textapi.Status{Node: "db-4", FormerStores: []string{"x"}}), ""},
 
@@ -168,7 +171,7 @@ func TestASurveyOfCopiesIncludesANodeThatWasSeenToLeave(t *testing.T) {
 	responding("COPIES", copiesOf(2))(r)
 	withAside(textapi.AsideCopy{Shard: 5})(r)
 
-	got := strings.Join(removedNodeHints(SurveyCopies(r.cluster, nil)), "\n")
+	got := strings.Join(removedNodeHints(SurveyCopies(r.cluster, nil), false), "\n")
 	for _, want := range []string{"db-3 has former copies of shards 2,", "db-3 has a dropped copy of shard 5"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("got the hints %q, want %q", got, want)
@@ -200,5 +203,23 @@ func TestTheStatusSaysWhatToKeepWhileAShardIsAtRisk(t *testing.T) {
 	}
 	if !strings.Contains(got, "keep old") || strings.Contains(got, "delete") {
 		t.Errorf("got the hints %q, want the former store kept", got)
+	}
+}
+
+func TestARemovedNodeThatHangsIsGivenUpOnlyByForce(t *testing.T) {
+	for err, absent := range map[error]bool{os.ErrDeadlineExceeded: true, io.EOF: false} {
+		survey := CopySurvey{Latest: &textapi.Copies{Version: shard.NewestVersion, Members: []uint64{1, 2},
+			Views: []shard.View{{Epoch: 1, Backup: 1}}}, reports: make([]copyReport, shard.MaxNodes)}
+		survey.reports[0].Copies = textapi.Copies{Member: 1 << 32, Copies: copiesOf().Copies} // a new, empty store
+		survey.reports[1].Copies = textapi.Copies{Member: 2, Copies: copiesOf().Copies}
+		survey.reports = append(survey.reports, copyReport{route: peer.Route{Name: "db-3"}, err: err})
+
+		got := AcceptLoss(survey, JudgeCopies(survey), api.LossRequest{DryRun: true})
+		if s := got.Shards[0]; s.Acceptable == absent || slices.Contains(s.Absent, "db-3") != absent {
+			t.Errorf("%v: got %+v, want absent = %t", err, s, absent)
+		}
+		if !strings.Contains(fmt.Sprint(got.Notes), "db-3 has left the cluster") {
+			t.Errorf("%v: got the notes %q, want one about db-3", err, got.Notes)
+		}
 	}
 }
