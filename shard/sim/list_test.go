@@ -112,7 +112,6 @@ func (w *simWorld) list(n *simNode, t *simAttempt, e *replica.Event) {
 			w.on(n, ms, open)
 			return
 		}
-		e.Began = w.clock(n)
 		w.openList(n, t, e)
 	}
 	open()
