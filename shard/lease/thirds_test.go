@@ -44,3 +44,15 @@ func TestNewLeaderAsksItsWitnessAtOnce(t *testing.T) {
 		}
 	}
 }
+
+// A leader whose neighbours are all down may still reach a majority, and then ends its wait (rule R60).
+func TestIsolatedLeaderContinuesAlone(t *testing.T) {
+	p := sessionAt(0, shard.View{Epoch: 2, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}, ms)
+	p.Timing.AloneAfter = 1000 * ms
+
+	p, _ = stepAll(p, Event{Kind: NoticeGiven, Notice: shard.WitnessSilent, Epoch: 2, At: ms, Elsewhere: ms,
+		Now: 3000 * ms})
+	if got, want := p.Shares[0].Proposed, (shard.View{Epoch: 3, Backup: 1}); !p.Isolated || got != want {
+		t.Errorf("got the proposal %+v and isolated = %t, want %+v and true", got, p.Isolated, want)
+	}
+}

@@ -14,6 +14,10 @@ func TestNextStep(t *testing.T) {
 		s.Views[0] = shard.View{Epoch: 6, Leader: 1, Backup: 3, InSync: true}
 		s.Views[2] = shard.View{Epoch: 10, Leader: 2, Backup: 3, InSync: true}
 	}
+	movedBeforeRepair := func(s *State) {
+		moved(s)
+		s.Version, s.Views[0].InSync = shard.NewestVersion, false
+	}
 	handedOver := func(inSync bool) func(*State) {
 		return func(s *State) {
 			noLearner(s)
@@ -53,6 +57,10 @@ func TestNextStep(t *testing.T) {
 			s.Members[3] = 0
 		}, want: PlannerStep{Waiting: "d has not joined yet"}},
 		{name: "all replicas have moved", change: moved, want: PlannerStep{Remove: memberID(0, 1)}},
+		{name: "a repair while the drained node responds", change: movedBeforeRepair,
+			want: PlannerStep{Waiting: "shard 0 is being repaired on d"}},
+		{name: "a repair while the drained node is gone", change: movedBeforeRepair, presence: [5]Presence{0: Gone},
+			want: PlannerStep{Remove: memberID(0, 1)}},
 		{name: "the drained store has left", change: func(s *State) {
 			moved(s)
 			s.Members[0] = 0
