@@ -41,6 +41,7 @@ func (w *simWorld) recordMoves(state *views.State) {
 
 		switch m := w.moveIn(s, state.Views[s].Epoch); {
 		case m == nil:
+			w.checkMoveBegins(s, state.Views[s])
 			w.moves = append(w.moves, &simMove{shard: s, view: state.Views[s], learner: learner, member: state.Members[learner]})
 		case m.member != state.Members[learner]:
 			w.fail("R34: the learner of shard %d changed from store %x to %x within epoch %d", s, m.member,

@@ -40,6 +40,8 @@
 //     request.
 //   - A copy or a suffix is erased only if its shard was just served from two replicas that contain it. A node is
 //     removed only if every shard was just served, and with a copy only if it is silent.
+//   - Promises outlive a move, streams only advance, repairs come before moves, and no takeover is delayed or backup
+//     dropped needlessly. rules_test.go checks such rules directly, because clients would hardly see a violation.
 //   - After healing, the replicas are equal, the preferred leaders lead, and nothing is waiting. Every constraint is
 //     verified or dropped, and every free value can be taken.
 //   - With a single fault, every request completes within 240 ms, including lookups and writes of unique values.

@@ -173,6 +173,9 @@ func (w *simWorld) diverge() {
 
 	if w.chance(50) && !w.plan.oldPeers {
 		w.pause(fuller, 700*ms)
+		if w.chance(50) { // as if the pause had ended the scrub between its two results
+			other.replicas[0].Scrub.Dispute = ""
+		}
 	} else {
 		fuller.disk.shards[0].corrupt = true
 		w.detectCorruption(fuller, 0)
