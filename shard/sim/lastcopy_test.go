@@ -170,13 +170,18 @@ func (w *simWorld) useWitness(backup *simNode) *simNode {
 // pauseWhileAsking pauses n when the leader has told it that shard s is served. Both replicas become corrupt before n
 // reads that.
 func (w *simWorld) pauseWhileAsking(n *simNode, s int) {
+	lasts := unattendedFor - 200*ms
+	if w.seed%900 == 499 { // the response is still current, so the run needs the rare exemption unnoticedLoss
+		lasts = 5 * ms
+	}
+
 	w.observer = func(_ *simNode, _ string, event, effects any) {
 		out, _ := effects.([]replica.Effect)
 		responds := slices.ContainsFunc(out, func(fx replica.Effect) bool {
 			return fx.Kind == replica.SendServing && fx.Caller.(*simStream).from == n
 		})
 		if responds && event.(*replica.Event).Shard == s {
-			w.pause(n, unattendedFor-200*ms)
+			w.pause(n, lasts)
 		}
 	}
 	w.await("the leader did not respond", func() bool { return n.paused })

@@ -36,7 +36,7 @@ func (w *simWorld) checkSessionRules(n *simNode, p *lease.Session, e *lease.Even
 			w.fail("R36: node %d forgets its promise to node %d for shard %d", n.number, last.to.number, fx.Shard)
 		}
 		if !fx.Learning && shard.LearnerOf(&e.Topology, fx.Shard) == n.number {
-			w.fail("R38: node %d is the learner of shard %d, but tells its replica that it has no role", n.number, fx.Shard)
+			w.fail("R38: node %d learns shard %d, but tells its replica that it has no role", n.number, fx.Shard)
 		}
 	case fx.Kind == lease.DropsPeer && fx.Cause == lease.LateAck && s.LateAt-s.LateSince < p.Timing.Grace*2/3:
 		w.fail("R29: node %d drops the backup of shard %d, whose ack was known to be late for only %d ms", n.number,
@@ -69,7 +69,7 @@ func (w *simWorld) checkWitnessAsked(n *simNode, p *lease.Session, e *lease.Even
 		share := shareIn(holder, s)
 		healthy := !holder.Suspended && !holder.Isolated && !share.Damaged
 		if healthy && share.Proposed == v && !slices.Contains(p.Witnessed, lease.Claim{Shard: s, Epoch: v.Epoch}) {
-			w.fail("R43: node %d has won the view %+v of shard %d, but does not ask the witness for a lease", n.number, v, s)
+			w.fail("R43: node %d has won the view %+v of shard %d, but asks for no witness lease", n.number, v, s)
 		}
 	}
 }
@@ -84,7 +84,7 @@ func (w *simWorld) checkReplicaRules(n *simNode, e *replica.Event, before, r *re
 	next, _ := e.Caller.(*simStream)
 	replaced := e.Kind == replica.PositionAsked && current != nil && r.Backing.Upstream != before.Backing.Upstream
 	if replaced && e.Epoch == before.Backing.UpstreamEpoch && next.number < current.number {
-		w.fail("R15: node %d leaves stream %d of shard %d for the older %d", n.number, current.number, r.Shard, next.number)
+		w.fail("R15: node %d leaves the stream of shard %d for the older stream %d", n.number, r.Shard, next.number)
 	}
 }
 
