@@ -9,12 +9,12 @@ import (
 )
 
 // repairsSafely reports whether a node's cluster has staged snapshots. Static runs activate no real protocol
-// versions, so there the seed decides.
+// versions, so there the seed decides, unless their version forbids an erasure in place (rule R74).
 func (w *simWorld) repairsSafely(n *simNode) bool {
 	if w.plan.movable {
 		return n.service.State.Version >= shard.SafeRepairSince
 	}
-	return w.seed%16 != 6
+	return w.seed%16 != 6 || n.service.State.Version >= shard.AnswersSince
 }
 
 // describeRoom fills in what a node knows about its disk when a part of a snapshot arrives. In some runs the disk is
