@@ -80,6 +80,11 @@ func (w *simWorld) checkReplicaRules(n *simNode, e *replica.Event, before, r *re
 		w.fail("R36: node %d sets the barrier of shard %d before its promises have ended", n.number, r.Shard)
 	}
 
+	givenUp := before.Damage.Reason != "" && r.Damage.Reason == "" && replica.HasRole(before) && r.View == before.View
+	if givenUp && e.Features.Recovery && r.PositionRequests.Newest.Epoch < r.View.Epoch {
+		w.fail("R74: node %d gives up its corrupt copy of shard %d before a repair has begun", n.number, r.Shard)
+	}
+
 	current, _ := before.Backing.Upstream.(*simStream)
 	next, _ := e.Caller.(*simStream)
 	replaced := e.Kind == replica.PositionAsked && current != nil && r.Backing.Upstream != before.Backing.Upstream
