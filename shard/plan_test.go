@@ -244,6 +244,16 @@ func TestCheckIntent(t *testing.T) {
 	}
 }
 
+// A node that has no replica yet may have no room for those that it is to get (rule R76).
+func TestBeginExtendsAnOperationForANodeWithoutReplicas(t *testing.T) {
+	before := founded(4, 24)
+	running := Plan(before, Intent{Kind: AddNode, Name: "new", Address: "new:1"})
+	up := slices.Repeat([]bool{true}, len(running.Slots))
+
+	_, err := Begin(running, Intent{Kind: DrainNode, Leaving: "new"}, viewsAt(before.Targets), up, NewestVersion)
+	checkRefusal(t, err, "")
+}
+
 func TestCheckDeparture(t *testing.T) {
 	top := founded(3, 3)
 	views := viewsAt(top.Targets)
