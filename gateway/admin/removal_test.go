@@ -208,10 +208,10 @@ func TestTheStatusSaysWhatToKeepWhileAShardIsAtRisk(t *testing.T) {
 
 func TestARemovedNodeThatHangsIsGivenUpOnlyByForce(t *testing.T) {
 	for err, absent := range map[error]bool{os.ErrDeadlineExceeded: true, io.EOF: false} {
-		survey := CopySurvey{Latest: &textapi.Copies{Version: shard.NewestVersion, Members: []uint64{1, 2},
+		survey := CopySurvey{Latest: &textapi.Copies{Version: shard.NewestVersion, Members: []uint64{1<<40 + 1, 2<<40 + 2},
 			Views: []shard.View{{Epoch: 1, Backup: 1}}}, reports: make([]copyReport, shard.MaxNodes)}
-		survey.reports[0].Copies = textapi.Copies{Member: 1 << 32, Copies: copiesOf().Copies} // a new, empty store
-		survey.reports[1].Copies = textapi.Copies{Member: 2, Copies: copiesOf().Copies}
+		survey.reports[0].Copies = textapi.Copies{Member: 3<<40 + 1, Copies: copiesOf().Copies} // a new, empty store
+		survey.reports[1].Copies = textapi.Copies{Member: 2<<40 + 2, Copies: copiesOf().Copies}
 		survey.reports = append(survey.reports, copyReport{route: peer.Route{Name: "db-3"}, err: err})
 
 		got := AcceptLoss(survey, JudgeCopies(survey), api.LossRequest{DryRun: true})
