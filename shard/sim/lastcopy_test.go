@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math"
 	"slices"
 	"testing"
 
@@ -23,10 +24,11 @@ const (
 	restartedCorrupt     activity = "a leader stops at a cutover, and both new replicas are corrupt when it is started"
 	revivedBehindEmpty   activity = "a vanished store becomes the lone leader before its node's former store returns"
 	crampedReceiver      activity = "a node with replicas in sync has no room for those of a drain"
+	oppositeNodesFail    activity = "two nodes fail that are both neighbours of the other two in a healed ring"
 )
 
 var lastCopyScripts = []activity{resumesBesideCorrupt, resumesAfterSalvage, resumesAfterPromote, cancelledThenCorrupt,
-	pausedWhileAsking, witnessWhileAsking, restartedCorrupt, revivedBehindEmpty, crampedReceiver}
+	pausedWhileAsking, witnessWhileAsking, restartedCorrupt, revivedBehindEmpty, crampedReceiver, oppositeNodesFail}
 
 // unattendedFor is how long a script leaves the cluster to itself. That suffices for any erasure and any removal.
 const unattendedFor = 1500 * ms
@@ -36,6 +38,9 @@ func planLastCopy(p plan, seed uint64) plan {
 	p.heals = slices.Contains([]activity{resumesBesideCorrupt, resumesAfterSalvage, resumesAfterPromote}, p.activity)
 	p.layout, p.slots = shard.Layout{Nodes: 5, Shards: 5}, 8
 	p.slow, p.aloneAfter = slices.Repeat([]int64{2 * ms}, p.slots), 1000*ms
+	if p.activity == oppositeNodesFail { // the shards must find witnesses
+		p.heals, p.aloneAfter = true, math.MaxInt64
+	}
 
 	return p
 }
@@ -67,6 +72,8 @@ func (w *simWorld) runLastCopy() {
 		w.loseInterimStore(w.nodes[v.Leader], w.nodes[v.Backup])
 	case crampedReceiver:
 		w.replaceReceiver(w.nodes[v.Backup])
+	case oppositeNodesFail:
+		w.stopOppositeNodes(w.nodes[v.Backup])
 	}
 	w.until(w.now + unattendedFor)
 
@@ -171,7 +178,7 @@ func (w *simWorld) useWitness(backup *simNode) *simNode {
 // reads that.
 func (w *simWorld) pauseWhileAsking(n *simNode, s int) {
 	lasts := unattendedFor - 200*ms
-	if w.seed%900 == 499 { // the response is still current, so the run needs the rare exemption unnoticedLoss
+	if w.seed%1000 == 504 { // the response is still current, so the run needs the rare exemption unnoticedLoss
 		lasts = 5 * ms
 	}
 
@@ -213,6 +220,19 @@ func (w *simWorld) replaceReceiver(n *simNode) {
 	receiver := w.nodes[shard.Moves(&t, w.newest().Views)[0].To]
 	receiver.cramped, receiver.unwanted = true, true
 	w.ask(shard.Intent{Kind: shard.ReplaceNode, Leaving: receiver.name, Name: "new"})
+}
+
+// stopOppositeNodes lets the ring heal without n, and then stops two nodes that are no neighbours. n returns at that
+// moment, so a majority runs, and watchShards requires that all shards are served.
+func (w *simWorld) stopOppositeNodes(n *simNode) {
+	w.kill(n, untilHealed)
+	w.await("the cluster did not heal", func() bool { return w.isHealed(n) })
+
+	ring := w.topology().Ring
+	w.strike(stopped, w.nodes[ring[0]])
+	w.strike(stopped, w.nodes[ring[2]])
+	w.bootNow(n)
+	w.until(w.now + serveWithin)
 }
 
 // A script that a change of the protocol has led astray would pass without testing anything.

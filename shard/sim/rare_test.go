@@ -45,7 +45,7 @@ var rareRuns = map[rare]run{
 	strandedWithoutViews: {options: noWitness, seed: 236},
 	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 27023439422842018},
 	requestAfterTrigger:  {options: withResize, seed: 1792434454707231103},
-	corruptAsFormerGoes:  {options: lastCopy, seed: 499},
+	corruptAsFormerGoes:  {options: lastCopy, seed: 504},
 	nearlyFullBlocker:    {options: withHealing, seed: 45037872301922440},
 	fullBlocker:          {options: withHealing, seed: 2625598582757002108},
 	leftoverOnWitness:    {options: withResize, seed: 90073795616221982},
