@@ -106,6 +106,13 @@ func (w *simWorld) checkReplicaStep(n *simNode, before, r *replica.State, out []
 		w.fail("R35: node %d serves shard %d after it has proposed the cutover", n.number, r.Shard)
 	}
 
+	// For requests, a cutover lasts until the leader has its first lease from the new backup.
+	if m := w.moveIn(r.Shard, r.View.Epoch-1); m != nil && r.View.Leader == n.number && r.View.Backup == m.learner {
+		if before.LeaseUntil == 0 || r.LeaseUntil == 0 {
+			w.cutoverAt[r.Shard] = w.now
+		}
+	}
+
 	for k := range out {
 		switch {
 		case out[k].Kind == replica.SendPosition && r.Standing == replica.Learning && out[k].OfCopy == shard.Witnessed(r.View):
@@ -162,7 +169,6 @@ func (w *simWorld) checkNewView(s int, v shard.View) {
 	}
 
 	w.counters["resize: a cutover"]++
-	w.cutoverAt[s] = w.now
 	n := w.nodes[v.Backup]
 	if d := n.disk.shards[s]; w.intact(n, s) && d.last < w.acked[s] {
 		w.fail("R32: node %d became the backup of shard %d with LSN %d, but LSN %d was acknowledged", n.number, s, d.last, w.acked[s])
