@@ -43,7 +43,7 @@ func (w *simWorld) checkUnanswered(op, last *simOp) {
 	case last.drained && op.invoked < w.injectedAt: // it had waited for a cutover when the fault began (rule R32)
 		w.exempt(lateInCutover)
 		w.countRare(requestAfterTrigger, w.triggeredAt > 0 && op.invoked >= w.triggeredAt)
-	case waitedForCutoverToo(steps):
+	case last.invoked < w.cutoverAt[last.shard], waitedForCutoverToo(steps):
 		w.exempt(lateInCutover)
 	case slices.ContainsFunc(steps, func(s *simOp) bool { return s.uninformed }):
 		// The constraints have changed while its leader was cut off (rule R70).

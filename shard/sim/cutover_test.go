@@ -107,10 +107,9 @@ func (w *simWorld) checkReplicaStep(n *simNode, before, r *replica.State, out []
 	}
 
 	// For requests, a cutover lasts until the leader has its first lease from the new backup.
-	if m := w.moveIn(r.Shard, r.View.Epoch-1); m != nil && r.View.Leader == n.number && r.View.Backup == m.learner {
-		if before.LeaseUntil == 0 || r.LeaseUntil == 0 {
-			w.cutoverAt[r.Shard] = w.now
-		}
+	isFirstLease := r.View.Leader == n.number && before.LeaseUntil == 0 && r.LeaseUntil > 0
+	if m := w.moveIn(r.Shard, r.View.Epoch-1); isFirstLease && m != nil && r.View.Backup == m.learner {
+		w.cutoverAt[r.Shard] = w.now
 	}
 
 	for k := range out {
