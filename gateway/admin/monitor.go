@@ -117,7 +117,7 @@ func runMonitor(monitor *Monitor) {
 		down := slices.ContainsFunc(overview.Shards, isDown)
 		if down || slices.ContainsFunc(overview.Nodes, rejectsStore) {
 			copies = SurveyCopies(Cluster{monitor.router, monitor.certs}, overview.Nodes)
-			overview.Hints = append(overview.Hints, removedNodeHints(copies, down)...)
+			overview.Hints = append(overview.Hints, RemovedNodeHints(copies, down)...)
 		}
 		overview.Health, overview.Findings = diagnose(&overview, copies, JudgeCopies(copies))
 

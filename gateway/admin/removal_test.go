@@ -171,7 +171,7 @@ func TestASurveyOfCopiesIncludesANodeThatWasSeenToLeave(t *testing.T) {
 	responding("COPIES", copiesOf(2))(r)
 	withAside(textapi.AsideCopy{Shard: 5})(r)
 
-	got := strings.Join(removedNodeHints(SurveyCopies(r.cluster, nil), false), "\n")
+	got := strings.Join(RemovedNodeHints(SurveyCopies(r.cluster, nil), false), "\n")
 	for _, want := range []string{"db-3 has former copies of shards 2,", "db-3 has a dropped copy of shard 5"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("got the hints %q, want %q", got, want)
@@ -218,8 +218,8 @@ func TestARemovedNodeThatHangsIsGivenUpOnlyByForce(t *testing.T) {
 		if s := got.Shards[0]; s.Acceptable == absent || slices.Contains(s.Absent, "db-3") != absent {
 			t.Errorf("%v: got %+v, want absent = %t", err, s, absent)
 		}
-		if !strings.Contains(fmt.Sprint(got.Notes), "db-3 has left the cluster") {
-			t.Errorf("%v: got the notes %q, want one about db-3", err, got.Notes)
+		if hints := RemovedNodeHints(survey, true); !strings.Contains(fmt.Sprint(hints), "db-3 has left the cluster") {
+			t.Errorf("%v: got the hints %q, want one about db-3", err, hints)
 		}
 	}
 }

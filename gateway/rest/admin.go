@@ -143,6 +143,9 @@ func acceptLoss(service *Service, c *call) response {
 	}
 
 	result := admin.AcceptLoss(survey, admin.JudgeCopies(survey), *request)
+	if len(result.Shards) > 0 {
+		result.Notes = append(result.Notes, admin.RemovedNodeHints(survey, true)...)
+	}
 	for _, s := range result.Shards {
 		if s.Accepted {
 			c.auditID += fmt.Sprintf(" accepted=%d", s.Shard)

@@ -77,9 +77,6 @@ func NextMember(c *Survey, id uint64) uint64 {
 	return shard.MemberOf(id-shard.MemberOf(0, shard.GenerationOf(id)), next)
 }
 
-// displacingMember returns the id with which a store may replace a lone leader. That generation has all bits set.
-func displacingMember(id uint64) uint64 { return id | shard.MemberOf(0, shard.Displaces) }
-
 // Choose returns the choice for each shard.
 func Choose(c *Survey) []Choice {
 	choices := make([]Choice, len(c.Views))
@@ -97,6 +94,10 @@ func Choose(c *Survey) []Choice {
 		nodeLeft := node >= len(c.Members) || c.Members[node] == 0
 		earlier := !nodeLeft && shard.StoreOf(best.Member) == shard.StoreOf(c.Members[node])
 
+		displacing := best.Member | shard.MemberOf(0, shard.Displaces) // that generation has all bits set
+		memberLost := !nodeLeft && !earlier && c.Copies[0][node].Health == shard.CopyLost
+		mayDisplace := memberLost && c.Version >= shard.AnswersSince && !slices.Contains(c.Replaced, displacing)
+
 		var temporary bool
 		switch {
 		case best.LeftOut:
@@ -106,7 +107,7 @@ func Choose(c *Survey) []Choice {
 		case runs(c.Copies[0][node]) && (earlier || !hasMajorityWithout(c, node)):
 			choice.Obstacle = "the majority needs the node's current store"
 		default:
-			choice.Obstacle, temporary = obstacle(c, choices, best, earlier)
+			choice.Obstacle, temporary = obstacle(c, choices, best, earlier, mayDisplace)
 		}
 		if choice.Obstacle != "" {
 			continue
@@ -116,7 +117,7 @@ func Choose(c *Survey) []Choice {
 		member := NextMember(c, best.Member)
 		displaces := !earlier && shard.UnderReplicated(c.Views, node) > 0
 		if displaces {
-			member = displacingMember(best.Member)
+			member = displacing
 		}
 		isJoining := best.Running && !slices.Contains(c.Replaced, best.Member)
 		joinsByItself := isJoining && (!displaces || best.Member == member)
@@ -178,13 +179,10 @@ func compare(c *Survey, s int) Choice {
 
 // obstacle says which shard keeps a store from taking the place of its node's member, or returns "". In that case,
 // temporary means that a takeover or the acceptance of another shard's loss has to come first. earlier means that the
-// store is an earlier state of that member.
-func obstacle(c *Survey, choices []Choice, store *Store, earlier bool) (why string, temporary bool) {
+// store is an earlier state of that member, and mayDisplace that it may take over what that one leads alone.
+func obstacle(c *Survey, choices []Choice, store *Store, earlier, mayDisplace bool) (why string, temporary bool) {
 	node := store.Node
 	stopsMember := runs(c.Copies[0][node]) // the node's current store would have to stop
-	hasUnusedID := !slices.Contains(c.Replaced, displacingMember(store.Member))
-	memberLost := !earlier && c.Copies[0][node].Health == shard.CopyLost
-	mayDisplace := memberLost && hasUnusedID && c.Version >= shard.AnswersSince
 
 	for s, v := range c.Views {
 		loss := c.Losses[s]
