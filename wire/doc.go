@@ -143,7 +143,8 @@
 //	ping         requests a pong
 //	pong         response to ping: the sender's clock, and its failing health checks as text (empty if none)
 //	get          reads one user or, with a revision, one reservation; a backup forwards it to the leader
-//	write        creates, updates, deletes or, from version 5, replaces one user; forwarded like get. The
+//	write        creates, updates, deletes or, from version 5, replaces one user; forwarded like get. A backup puts
+//	             its view's epoch into the record that it forwards, which a node that took over later refuses. The
 //	             operations reserve and fence, also from version 5, keep values unique; see shard.Reserve
 //	outcome      response to get and write. With the results from 10 (unreserved) on, there is no user: the record's
 //	             second element names the field that the result is about, and its third may give a detail

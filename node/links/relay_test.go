@@ -51,9 +51,12 @@ func TestRelayForwardsRequest(t *testing.T) {
 		t.Fatalf("without a connection: got %+v, want NotLeader for request 77", m)
 	}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1, Offset: 5000}
-	link.Relays <- bus.Relay{Stream: 1, Request: request}
+	link.Relays <- bus.Relay{Stream: 1, Epoch: 8, Request: request}
 	sent := (<-link.Out)[0]
 	m := sent.Message
+	if m.Record.Epoch != 8 {
+		t.Errorf("relayed frame: got the epoch %d, want 8", m.Record.Epoch)
+	}
 	if sent.Stream != 1 || m.Kind != wire.Write || m.ID == 0 || m.Shard != 3 || m.Deadline != 6000 ||
 		m.Request != request.Change.Request || !reflect.DeepEqual(peer.ChangeOf(m), request.Change) {
 		t.Fatalf("relayed frame: got %+v, want the same write with deadline 6000", sent)
