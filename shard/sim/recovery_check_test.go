@@ -143,6 +143,8 @@ func (w *simWorld) checkRecoveryStep(n *simNode, before, r *replica.State, out [
 
 	for i := range out {
 		switch fx := &out[i]; {
+		case fx.Kind == replica.Answer && shard.EpochAt(r.Log.History, fx.Reply.Record.LSN) == 0:
+			// It shows no user, or a salvaged one, whose version is in no log of the shard.
 		case fx.Kind == replica.Answer && fx.Reply.Record.Epoch > 0:
 			k.acks = append(k.acks, shard.Position{Epoch: fx.Reply.Record.Epoch, LSN: fx.Reply.Record.LSN})
 		case fx.Kind != replica.Drop && fx.Kind != replica.Wipe:
