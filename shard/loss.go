@@ -32,7 +32,7 @@ type KnownCopy struct {
 	At       Position
 	Users    uint64
 	Suffix   Position // the last write that the node stores as a witness
-	Moving   bool     `json:"-"` // replicas are changing nodes, so a node without a role may have a former copy
+	Moving   bool     `json:"-"` // replicas have changed nodes, so a node without a role may have a former copy
 	Stranded bool     // it is a backup that cannot be completed from the witness's suffix (rule R47)
 	Doubtful bool     `json:",omitempty"` // it may have lost its last writes, and awaits a comparison (rule R102)
 }

@@ -25,10 +25,11 @@ const (
 	revivedBehindEmpty   activity = "a vanished store becomes the lone leader before its node's former store returns"
 	crampedReceiver      activity = "a node with replicas in sync has no room for those of a drain"
 	oppositeNodesFail    activity = "two nodes fail that are both neighbours of the other two in a healed ring"
+	stoppedAtLastMove    activity = "a node stops with its former copy, and the operation finishes without it"
 )
 
 var lastCopyScripts = []activity{resumesBesideCorrupt, resumesAfterSalvage, resumesAfterPromote, cancelledThenCorrupt,
-	pausedWhileAsking, witnessWhileAsking, restartedCorrupt, revivedBehindEmpty, crampedReceiver, oppositeNodesFail}
+	pausedWhileAsking, witnessWhileAsking, restartedCorrupt, revivedBehindEmpty, crampedReceiver, oppositeNodesFail, stoppedAtLastMove}
 
 // unattendedFor is how long a script leaves the cluster to itself. That suffices for any erasure and any removal.
 const unattendedFor = 1500 * ms
@@ -72,6 +73,8 @@ func (w *simWorld) runLastCopy() {
 		w.loseInterimStore(w.nodes[v.Leader], w.nodes[v.Backup])
 	case crampedReceiver:
 		w.replaceReceiver(w.nodes[v.Backup])
+	case stoppedAtLastMove:
+		w.stopAtLastMove()
 	case oppositeNodesFail:
 		w.stopOppositeNodes(w.nodes[v.Backup])
 	}
@@ -178,7 +181,7 @@ func (w *simWorld) useWitness(backup *simNode) *simNode {
 // reads that.
 func (w *simWorld) pauseWhileAsking(n *simNode, s int) {
 	lasts := unattendedFor - 200*ms
-	if w.seed%1000 == 504 { // the response is still current, so the run needs the rare exemption unnoticedLoss
+	if w.seed%1100 == 499 { // the response is still current, so the run needs the rare exemption unnoticedLoss
 		lasts = 5 * ms
 	}
 
@@ -235,6 +238,21 @@ func (w *simWorld) stopOppositeNodes(n *simNode) {
 	w.until(w.now + serveWithin)
 }
 
+// stopAtLastMove adds a node, and stops the one that loses its replica in the last move. Both new replicas become
+// corrupt after the operation has finished.
+func (w *simWorld) stopAtLastMove() {
+	for w.failure == "" && w.newest().Topology.Revision == 0 {
+		w.propose(shard.Plan(w.topology(), shard.Intent{Kind: shard.AddNode, Name: "new"}))
+		w.until(w.now + 50*ms)
+	}
+	w.await("the moves did not end", func() bool { return len(shard.Moves(&w.newest().Topology, w.newest().Views)) == 0 })
+
+	s := w.moving
+	w.strike(stopped, w.nodes[w.moveIn(s, w.newest().Views[s].Epoch-1).view.Backup])
+	w.await("the operation did not finish", func() bool { return w.topology().Operation.Kind == shard.NoOperation })
+	w.corruptPair(s)
+}
+
 // A script that a change of the protocol has led astray would pass without testing anything.
 func TestLastCopyScriptsReachTheirSituations(t *testing.T) {
 	for script, counter := range map[activity]string{
@@ -245,6 +263,7 @@ func TestLastCopyScriptsReachTheirSituations(t *testing.T) {
 		pausedWhileAsking:    answerExpires,
 		witnessWhileAsking:   answerExpires,
 		restartedCorrupt:     formerCopyLeads,
+		stoppedAtLastMove:    formerCopyLeads,
 		revivedBehindEmpty:   storeDisplaces,
 	} {
 		first := run{lastCopy, uint64(slices.Index(lastCopyScripts, script))}

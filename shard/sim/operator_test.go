@@ -62,7 +62,7 @@ func (w *simWorld) knownCopies(s int) []shard.KnownCopy {
 			c.Health = shard.CopyLost
 		case !w.responds(n):
 			c.Health = shard.CopyUnreachable
-			c.Moving = w.newest().Topology.Operation.Kind != shard.NoOperation
+			c.Moving = views.MayHaveFormerCopies(w.newest())
 		case shard.StoreOf(n.member) != shard.StoreOf(member):
 			c.Health = shard.CopyLost
 		default:

@@ -45,7 +45,7 @@ var rareRuns = map[rare]run{
 	strandedWithoutViews: {options: noWitness, seed: 236},
 	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 27023439422842018},
 	requestAfterTrigger:  {options: withResize, seed: 954764924016318847},
-	corruptAsFormerGoes:  {options: lastCopy, seed: 504},
+	corruptAsFormerGoes:  {options: lastCopy, seed: 499},
 	nearlyFullBlocker:    {options: withHealing, seed: 45037872301922440},
 	fullBlocker:          {options: withHealing, seed: 5899715511855352700},
 	leftoverOnWitness:    {options: withResize, seed: 85570195988851486},

@@ -19,6 +19,7 @@ type Copies struct {
 	Views    []shard.View `json:"views"`   // by shard
 	Learners []int        `json:"learners"`
 	Moving   bool         `json:"moving,omitempty"` // an operation or a healing is running
+	Moved    bool         `json:"moved,omitempty"`  // one has ever begun, so any node may have former copies
 
 	Replaced  []uint64 `json:"replaced,omitempty"`  // the former members
 	Recovered uint64   `json:"recovered,omitempty"` // the epoch of the latest "node recover"
