@@ -13,8 +13,8 @@ func LossEntry(s int, epoch uint64, keep int) []byte {
 	return packNumbers(entryNumbers(EntryLoss, uint64(s), epoch, uint64(keep)))
 }
 
-// MayHaveFormerCopies reports whether a node without a role in a shard may have a copy of it. One that was away when its
-// replica moved keeps it, also after the operation has finished (rule R75).
+// MayHaveFormerCopies reports whether a node without a role in a shard may have a copy of it. One that was away when
+// its replica moved keeps it, also after the operation has finished (rule R75).
 func MayHaveFormerCopies(state *State) bool { return state.Topology.Revision > 0 }
 
 func applyLoss(state State, numbers []uint64) (State, error) {
