@@ -1,7 +1,7 @@
 package lint
 
 // nodeBase is what every package above the storage layer may import.
-var nodeBase = []string{"wire/...", "shard", "shard/replica", "shard/lease", "shard/views", "shard/index",
+var nodeBase = []string{"wire/...", "shard", "shard/replica", "shard/lease", "shard/views", "shard/index", "shard/lag",
 	"shard/attributes", "shard/search", "shard/unique", "shard/healing", "shard/admit", "node/store", "node/wal",
 	"internal/delays", "internal/ndjson"}
 
