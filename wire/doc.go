@@ -64,7 +64,7 @@
 // stored for its suffix, and copyend and copied for its new replica. A former replica sends the leader a fetch, and
 // gets stored if the shard is served and in sync. Version 8 has the same frames, and allows unique arrays.
 // Version 9 adds the fields replaced, indexrevision, indexed and index, for indexes on any field.
-// Version 10 responds to that fetch with served instead, and adds its field at.
+// Version 10 responds to that fetch with served instead, and adds its field at. It also adds sync to leaseping.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
@@ -110,7 +110,7 @@
 //	18    snapbegin    -    leader → backup    shard epoch lsn bytes
 //	19    snapdata     crc  leader → backup    shard epoch records
 //	20    snapend      crc  leader → backup    shard epoch lsn history entries befores replaced
-//	21    leaseping    -    node → node        start at lease state claims lastentries
+//	21    leaseping    -    node → node        start at lease state claims lastentries sync
 //	22    leasepong    -    node → node        at state claims
 //	23    raft         crc  node → node        data
 //	24    views        crc  node → gw          views revision constraints indexrevision indexed
@@ -273,6 +273,7 @@
 //	claims                  [shard epoch shard epoch …], at most 4096 pairs
 //	lastentries             [shard epoch lastepoch lsn …], at most 1024 groups: for each shard that the sender led
 //	                        before it restarted, the epoch in which it led, and the epoch and LSN of its last log entry
+//	sync                    unsigned integer: how long the sender's recent syncs took, in ns; 0 on a fast disk
 //	views                   [epoch leader backup insync …] by shard, at most 1024 groups; insync is a boolean
 //	revision                unsigned integer: increases with each change of slots, ring, targets or learners
 //	slots                   [name address status …] by node number, at most 64 groups; status is 0 for an unused

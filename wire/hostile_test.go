@@ -127,7 +127,7 @@ func TestHostileBodies(t *testing.T) {
 			"byte 0: expected 3 elements for kind 1, found 4"},
 		"known of one": {"\x96\x02\x01" + greetingBytes("\x9e", "")[3:] + "\x05\x90\x91\x01",
 			"field known: expected 2 to 2 elements, found 1"},
-		"lease of 64 bits": {"\x98\x15\x00\x05\x05\xcf\xff\xff\xff\xff\xff\xff\xff\xff\x00\x90\x90",
+		"lease of 64 bits": {"\x99\x15\x00\x05\x05\xcf\xff\xff\xff\xff\xff\xff\xff\xff\x00\x90\x90\x00",
 			"byte 5: field lease: expected at most 9223372036854775807, found 18446744073709551615"},
 		"too many founders": {"\x96\x02\x01" + greetingBytes("\x9e", "")[3:] + "\x05\xdc\x00\x41" +
 			strings.Repeat("\x01", 65) + "\x92\x00\x00", "field founders: expected 0 to 64 elements, found 65"},
@@ -139,7 +139,7 @@ func TestHostileBodies(t *testing.T) {
 			"byte 5: field claims: expected 0 to 8192 elements, found 8194"},
 		"at unsigned": {"\x95\x16\x00\xcf\xff\xff\xff\xff\xff\xff\xff\xff\x00\x90",
 			"byte 3: field at: expected at most 9223372036854775807"},
-		"start text": {"\x98\x15\x00\xa0\x05\x00\x00\x90\x90",
+		"start text": {"\x99\x15\x00\xa0\x05\x00\x00\x90\x90\x00",
 			"byte 3: field start: expected an integer, found 0xa0"},
 		"odd history": {"\x9a\x14\x00\x01\x01\x01\x91\x01\x90\x90\x90\xce\x00\x00\x00\x00",
 			"byte 6: field history: expected pairs of epoch and lsn, found 1 elements"},
@@ -190,7 +190,7 @@ func TestHostileBodies(t *testing.T) {
 			"byte 0: expected 13 elements for kind 6, found 12"},
 		"too many shards": {"\x93\x08\x01\xdc\x10\x01" + strings.Repeat("\x00", 4097),
 			"byte 3: field shards: expected 0 to 4096 elements, found 4097"},
-		"last entries of three": {"\x98\x15\x00\x05\x05\x00\x00\x90\x93\x01\x02\x03",
+		"last entries of three": {"\x99\x15\x00\x05\x05\x00\x00\x90\x93\x01\x02\x03\x00",
 			"byte 8: field lastentries: expected groups of shard, epoch, lastepoch and lsn, found 3 elements"},
 	} {
 		_, err := decoded([]byte(c.body))

@@ -69,7 +69,7 @@ func samples() []*Message {
 		{Kind: SnapData, Shard: 1, Epoch: 2, Records: []Record{r, {ID: "b", Epoch: 1, LSN: 2}}},
 		{Kind: SnapEnd, Shard: 1, Epoch: 2, LSN: 3, History: []LogPosition{{1, 1}, {2, 3}},
 			Entries: []Entry{replacing(created(RequestID{5}, 2, 3))}},
-		{Kind: LeasePing, Start: 5, At: 1 << 50, Lease: 100e6, State: IsUnhealthy | IsLeaving,
+		{Kind: LeasePing, Start: 5, At: 1 << 50, Lease: 100e6, Sync: 300e6, State: IsUnhealthy | IsLeaving,
 			Claims: []Claim{{0, 1}, {23, 1 << 40}}, LastEntries: []LastEntry{{3, 7, 6, 1 << 33}}},
 		{Kind: LeasePong, At: 1 << 50, State: IsUnanswered, Claims: []Claim{{23, 1 << 40}}},
 		{Kind: Raft, Data: []byte{8, 1, 16, 2, 0xff}},
@@ -123,6 +123,9 @@ func sentBy(version uint64, m Message) *Message {
 	}
 	if version < Answers && m.Kind == Fetch {
 		m.At = 0
+	}
+	if version < Answers {
+		m.Sync = 0
 	}
 	if version < FieldIndexes {
 		m.Indexed, m.IndexRevision = nil, 0
