@@ -171,7 +171,14 @@ func RunSuffixCleanup(node *bus.Node, loops *bus.Replicas) {
 			continue
 		}
 
-		for _, info := range bus.InspectReplicas(loops) {
+		// On a slow disk, deletions would queue up, and a shard that needs this witness again would wait for them all.
+		infos := bus.InspectShards(loops)
+		if slices.ContainsFunc(infos, func(info bus.ReplicaInfo) bool { return info.State.Log.Wiping > 0 }) {
+			watchUntil = now + shard.UnusedSuffixFor
+			continue
+		}
+
+		for _, info := range infos {
 			if !replica.HasUnusedSuffix(&info.State) {
 				continue
 			}
