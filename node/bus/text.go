@@ -19,14 +19,15 @@ var errNotPeer = errors.New("the process at its address is not that member of th
 // QueryPeer returns a peer's response to STATUS. Unless shards is nil, it also decodes the response to SHARDS into it.
 func QueryPeer(wiring *Wiring, slot shard.Slot, shards any) (textapi.Status, error) {
 	route := peer.RouteTo(wiring.Book, slot)
-	conn := peer.Reach(route.Names, textTimeout, slot.Name, wiring.Certs)
+	timeout := textTimeout + Allow(&wiring.Peers, 1, 0)
+	conn := peer.Reach(route.Names, timeout, slot.Name, wiring.Certs)
 	if conn.Err != nil {
 		peer.RouteFailed(wiring.Book, route)
 		return textapi.Status{}, conn.Err
 	}
 	defer conn.Raw.Close()
 
-	_ = conn.Raw.SetDeadline(time.Now().Add(textTimeout))
+	_ = conn.Raw.SetDeadline(time.Now().Add(timeout))
 	_, _ = io.WriteString(conn.Raw, "STATUS\n") // if this fails, so does the read
 	lines := json.NewDecoder(conn.In)
 

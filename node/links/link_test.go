@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -57,6 +58,19 @@ func TestPauseDoesNotTimeOutConnection(t *testing.T) {
 			(bad != nil || wire.NewCodec().Decode(&wire.Message{}, body) != nil) {
 			t.Errorf("reading the frame after the timeout: %v", bad)
 		}
+	}
+}
+
+// A peer whose handshake takes longer than the usual timeout is connected by a later dial (rule R19).
+func TestTimeoutsLengthenTheNextDial(t *testing.T) {
+	e := &endpoint{node: &bus.Node{Config: config.Config{PeerTimeout: 80 * time.Millisecond}},
+		peers: &bus.Peers{Leases: bus.NewLeaseLoop()}}
+
+	if noteTimeout(e, io.EOF); e.futile.Delay != 0 {
+		t.Errorf("a closed connection: got %+v, want no more time", e.futile)
+	}
+	if noteTimeout(e, fmt.Errorf("handshake: %w", os.ErrDeadlineExceeded)); e.futile.Delay < int64(200*time.Millisecond) {
+		t.Errorf("a timeout: got %+v, want at least 200 ms more", e.futile)
 	}
 }
 

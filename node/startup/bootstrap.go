@@ -11,6 +11,7 @@ import (
 	"tandem/node/links"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/lag"
 	"tandem/shard/views"
 	"tandem/wire/host"
 	"tandem/wire/peer"
@@ -105,9 +106,10 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, founder bool, handshakes 
 // pollPeer dials a peer repeatedly and forwards its handshakes, until done is closed.
 func pollPeer(node *bus.Node, peers *bus.Peers, other int, handshakes chan<- peerHandshake, done <-chan struct{}) {
 	mine := func() shard.Greeting { return bus.Handshake(node) }
+	timeout := links.IdleTimeout(node.Config) + time.Duration(lag.MaxDelay) // no request waits for this, and no lag is known
 	for {
 		route := peer.RouteTo(peers.Book, shard.Slot{Name: node.Members[other].Name})
-		c := peer.Dial(route.Names, links.IdleTimeout(node.Config), mine, route.Name, node.Certs)
+		c := peer.Dial(route.Names, timeout, mine, route.Name, node.Certs)
 		if links.RecordDial(node, peers, route, c) == nil {
 			c.Raw.Close()
 			select {

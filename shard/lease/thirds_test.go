@@ -48,7 +48,7 @@ func TestNewLeaderAsksItsWitnessAtOnce(t *testing.T) {
 // A leader whose neighbours are all down may still reach a majority, and then ends its wait (rule R60).
 func TestIsolatedLeaderContinuesAlone(t *testing.T) {
 	p := sessionAt(0, shard.View{Epoch: 2, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}, ms)
-	p.Timing.AloneAfter = 1000 * ms
+	p.Timing.AloneAfter, p.SteppedAt = 1000*ms, 2990*ms
 
 	p, _ = stepAll(p, Event{Kind: NoticeGiven, Notice: shard.WitnessSilent, Epoch: 2, At: ms, Elsewhere: ms,
 		Now: 3000 * ms})

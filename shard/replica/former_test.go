@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/lag"
 )
 
 // formerReplica returns node 2, whose copy ends at LSN 9 of epoch 1, just after it has asked the leader about it.
@@ -71,7 +72,7 @@ func TestLeaderAnswersWithALateLease(t *testing.T) {
 		want                 bool
 	}{{now + 1, 0, true}, {now, 0, false}, {now - second/2, second, true}, {0, second, false}} {
 		r := State{Known: true, View: shard.View{Epoch: 3, Backup: 1, InSync: true}, CompleteSince: now,
-			LeaseUntil: c.leaseUntil, Patience: c.patience}
+			LeaseUntil: c.leaseUntil, Lag: lag.Lag{Message: c.patience}}
 
 		answers := len(onServingQuery(&r, &Event{Epoch: 3, Now: now}, nil)) > 0
 		if consents := Consents(&r, r.View, false, now); answers != c.want || consents != c.want {

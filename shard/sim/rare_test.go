@@ -37,20 +37,20 @@ const (
 // rareRuns has a run on the newest protocol for each situation.
 var rareRuns = map[rare]run{
 	displacerLosesRaft:   {options: product, seed: 218},
-	repairOfDeposed:      {options: product, seed: 4503599627384922},
+	repairOfDeposed:      {options: product, seed: 108086391056906330},
 	corruptBeforeCommand: {options: noWitness, seed: 24506},
 	takeoverMeetsItself:  {options: withUniqueArrays, seed: 119},
 	lossOnAddedNode:      {options: withRecovery, seed: 27021606354257997},
-	emptySuffixReturns:   {options: product, seed: 292},
+	emptySuffixReturns:   {options: product, seed: 959266720629915940},
 	strandedWithoutViews: {options: noWitness, seed: 236},
-	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 27023439422842018},
+	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 49541437559694498},
 	requestAfterTrigger:  {options: withResize, seed: 954764924016318847},
 	corruptAsFormerGoes:  {options: lastCopy, seed: 499},
 	nearlyFullBlocker:    {options: withHealing, seed: 45037872301922440},
 	fullBlocker:          {options: withHealing, seed: 5899715511855352700},
-	leftoverOnWitness:    {options: withResize, seed: 85570195988851486},
+	leftoverOnWitness:    {options: withResize, seed: 4505402696182558},
 	stepsAfterStall:      {options: withUniqueArrays, seed: 67553994410557609},
-	manyWitnessedBatches: {options: withUniqueArrays, seed: 36},
+	manyWitnessedBatches: {options: withUniqueArrays, seed: 4503599627370532},
 }
 
 // TestSimRareSituations requires that each recorded run passes, and still reaches its situation. A change of the

@@ -167,7 +167,7 @@ func TestServiceLeaderThatStepsDownStandsAgain(t *testing.T) {
 	}
 }
 
-// Under sustained load, a silence within the patience costs no election, but a dead leader is still replaced
+// Under load, a silence within the lag costs no election, but a dead leader is still replaced
 // (rule R30).
 func TestRaftKeepsItsLeaderUnderLoad(t *testing.T) {
 	n := newServiceNet(t, 3, 1)
@@ -188,5 +188,20 @@ func TestRaftKeepsItsLeaderUnderLoad(t *testing.T) {
 	n.kill(lead)
 	if !n.run(1*sec, n.replaced(lead)) {
 		t.Error("no other leader a second after the leader was killed")
+	}
+}
+
+// Even if no lag is measured, the elections wait longer until the votes have time to be synced (rule R30).
+func TestElectionsOutgrowSlowSyncs(t *testing.T) {
+	for seed := range uint64(5) {
+		n := newServiceNet(t, 3, seed)
+		n.same()
+		lead := n.mustLead()
+
+		n.disk = 900 * msec
+		n.kill(lead)
+		if !n.run(20*sec, n.replaced(lead)) {
+			t.Errorf("seed %d: no leader 20 s after the last one was killed", seed)
+		}
 	}
 }
