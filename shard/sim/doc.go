@@ -20,6 +20,9 @@
 // On the newest protocol, a quarter of the runs with many faults also have a noisy neighbour, whose delays exceed a
 // lease (noise_test.go). A power loss can also be a reboot, which erases the request ids (reboot_test.go).
 //
+// The option slow makes all machines slow in one of nine ways, and adds one fault (slow_test.go). The option slowness
+// adds the same to the many faults of another mode (slowness_test.go).
+//
 // The runs of recovery_test.go instead have two or three faults that may last or destroy data, and an operator who
 // follows the status's advice. recovery_check_test.go lists their further checks. lastcopy_test.go has scripts
 // of such faults that put a shard's best copy at risk.
@@ -48,6 +51,8 @@
 //     Every shard stays on two disks.
 //   - Beside a noisy neighbour, every request completes within 5 s, also while a node stops and returns. The noise
 //     changes no view and no Raft leader.
+//   - With one fault on slow machines, every request completes within 240 ms plus 24 times the longest pause, sync or
+//     round trip. No shard is called stuck or continues on one disk, and the node is readmitted.
 //
 // # Exemptions
 //

@@ -222,7 +222,7 @@ func (w *simWorld) watchShards() {
 
 		k := &w.recovery.shards[s]
 		k.dueSince = shard.Since(k.dueSince, majority && able && !w.serves(w.nodes[v.Leader], s), w.now)
-		if k.dueSince > 0 && w.now > k.dueSince+serveWithin {
+		if k.dueSince > 0 && w.now > k.dueSince+serveWithin+w.slowTime() {
 			w.fail("shard %d is not served in the view %+v, although a majority and the nodes that it needs work", s, v)
 		}
 	}

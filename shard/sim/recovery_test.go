@@ -123,6 +123,7 @@ func (w *simWorld) runRecovery() {
 	r.cancels, r.patient = drawOne(w.rng, 0, 0, 1, 2), w.chance(50)
 	w.watchShards()
 	w.startActivity()
+	w.beginSlowness()
 
 	alert := w.chance(50)
 	if alert {
@@ -141,6 +142,10 @@ func (w *simWorld) runRecovery() {
 	}
 	if !alert {
 		w.after(w.delay(500*ms), w.followAdvice)
+	}
+	if w.isSlow {
+		w.until(w.now + 4000*ms)
+		w.endSlowness()
 	}
 
 	w.finishRecovery()

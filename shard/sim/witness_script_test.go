@@ -65,6 +65,7 @@ func (w *simWorld) when(holds func() bool, then func()) {
 
 // expect fails the run unless a condition holds at some time within a limit, or the load ends first.
 func (w *simWorld) expect(limit int64, what string, holds func() bool) {
+	limit += w.slowTime()
 	deadline := w.now + limit
 	w.when(func() bool { return holds() || w.now > deadline }, func() {
 		if !holds() {
