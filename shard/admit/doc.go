@@ -17,8 +17,8 @@
 // # Deadlines
 //
 // A request may start only while a reserve of time remains before its deadline. The reserve is twice its lane's average
-// latency, but at least a quarter and at most half of the total time allowed. A request is rejected on arrival if the
-// queue ahead of it is predicted to take too long. A queued request is rejected once less than the reserve remains.
+// latency, but at most half of the total time allowed. A request is rejected on arrival if the queue ahead of it is
+// predicted to take too long. A queued request is rejected once less than the reserve remains.
 //
 // # Patience
 //
