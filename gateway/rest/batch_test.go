@@ -113,7 +113,7 @@ func TestABatch(t *testing.T) {
 	if made.Header.Get("ETag") != got[6].Etag || r.Must(200, "GET", "/api/user/count", "").Body != "{\"count\":2}\n" {
 		t.Errorf("%v, expected %+v", made.Header, got[6])
 	}
-	if r.Must(404, "GET", "/api/user/batch", ""); len(r.service.batches) != 0 || admission.Snapshot(r.service.Gate).InFlight != 0 {
+	if r.Must(404, "GET", "/api/user/batch", ""); !r.service.batches.TryAcquire(batchSlots) || admission.Snapshot(r.service.Gate).InFlight != 0 {
 		t.Error("a place is not given back")
 	}
 	r.Must(201, "POST", "/api/user/", user("batch", "")) // "batch" is a valid user id
@@ -139,13 +139,11 @@ func TestTheLimitsOfABatch(t *testing.T) {
 	r.Must(400, "POST", "/api/user/batch", "\n\n")
 	r.Must(415, "POST", "/api/user/batch", lines[0], "Content-Type", "application/json")
 	r.Must(400, "POST", "/api/user/batch?x=1", lines[0])
-	for range maxBatches {
-		r.service.batches <- struct{}{}
+	if err := r.service.batches.Acquire(t.Context(), batchSlots); err != nil {
+		t.Fatal(err)
 	}
 	r.Must(503, "POST", "/api/user/batch", lines[0])
-	for range maxBatches {
-		<-r.service.batches
-	}
+	r.service.batches.Release(batchSlots)
 	if got := r.Must(200, "GET", "/api/user/count", "").Body; got != "{\"count\":0}\n" {
 		t.Errorf("%s", got)
 	}

@@ -51,10 +51,8 @@ func TestAWriteThatHasWaitedIsNotBegunIfItsClientHasLeft(t *testing.T) {
 		"a user in its socket":  {"/api/user", "", ada, true, func(*rig) { time.Sleep(longWait) }},
 		"a batch in its socket": {"/api/user/batch", "", deleteLine, true, func(*rig) { time.Sleep(longWait) }},
 		"for a batch slot": {"/api/user/batch", "", deleteLine, true, func(r *rig) {
-			for range maxBatches {
-				r.service.batches <- struct{}{}
-			}
-			time.AfterFunc(longWait, func() { <-r.service.batches })
+			r.service.batches.TryAcquire(batchSlots)
+			time.AfterFunc(longWait, func() { r.service.batches.Release(maxLines) })
 		}},
 		"for its turn": {"/api/user/batch", "Priority: u=7\r\n", deleteLine, false, func(r *rig) {
 			began := admission.AwaitTurn(r.service.Gate, 100*admit.TurnLines)

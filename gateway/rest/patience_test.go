@@ -148,21 +148,46 @@ func TestAWriteStopsWhenItsClientHasLeft(t *testing.T) {
 func TestABatchWaitsForASlotOnlyWithPatience(t *testing.T) {
 	for patience, want := range map[time.Duration]bool{0: false, time.Hour: true} {
 		gate := admission.NewGate(admission.Config{Deadline: ample}, metrics.New())
-		reply := make(chan bool)
-		service := &Service{Config: Config{Patience: patience}, Gate: gate, batches: make(chan struct{}),
+		service := &Service{Config: Config{Patience: patience}, Gate: gate, batches: semaphore.NewWeighted(1),
 			waitingBatches: semaphore.NewWeighted(1)}
-		go func() { reply <- takeBatchSlot(service, &call{req: &http.Request{}}) }()
-
-		if want {
-			time.Sleep(shortBudget)
-			select {
-			case <-service.batches: // frees a slot
-			case <-reply:
-				t.Fatal("the batch did not wait")
+		service.batches.TryAcquire(1)
+		time.AfterFunc(shortBudget, func() {
+			if want {
+				service.batches.Release(1)
 			}
-		}
-		if got := <-reply; got != want {
+		})
+
+		if got := takeBatchSlots(service, &call{req: &http.Request{}}, 1); got != want {
 			t.Errorf("with a patience of %v: got a slot: %v", patience, got)
+		}
+	}
+}
+
+func TestSmallBatchesForAHungShardLeaveSlotsForOthers(t *testing.T) {
+	t.Parallel()
+	const waiting = 2 * maxBatches
+	r := newPatientRig(t, 0)
+	r.hookAll(func(m *wire.Message) (fake.Action, *wire.Message) {
+		if m.Record.ID == "hung" {
+			return lackLease(m)
+		}
+		return fake.Respond, nil
+	})
+
+	for range waiting {
+		body := strings.NewReader(`{"op":"delete","user":{"id":"hung"}}`)
+		request := httptest.NewRequestWithContext(t.Context(), "POST", "/api/user/batch", body)
+		go Routes(r.service).ServeHTTP(httptest.NewRecorder(), request)
+	}
+	r.awaitGate("the batches wait for their shard", func(g admit.Gate) bool { return g.InFlight == waiting })
+
+	r.Must(200, "POST", "/api/user/batch", deleteLine)
+}
+
+func TestALargeBatchTakesTheSlotsOfAFullOne(t *testing.T) {
+	for _, length := range []int64{-1, int64(maxLines * minLineBytes), api.MaxBatchBytes} {
+		if got := slotsFor(length); got != batchSlots/maxBatches {
+			t.Errorf("a body of %d bytes takes %d of %d slots", length, got, batchSlots)
 		}
 	}
 }
