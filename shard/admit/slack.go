@@ -4,10 +4,13 @@ import "time"
 
 // The constants of a Slack. Times are in ns.
 const (
-	idleDelay    = int64(10 * time.Millisecond) // the longest delay that occurs on a quiet machine
-	delayWeight  = 4
-	decayDivisor = 10 // slack falls by a tenth of the time that passes
-	maxSlack     = int64(time.Second)
+	idleDelay   = int64(10 * time.Millisecond) // the longest delay that occurs on a quiet machine
+	delayWeight = 4
+	maxSlack    = int64(time.Second)
+
+	// The sum of the delays falls by a tenth of the time that passes, or faster if it would otherwise outlast calmFor.
+	decayDivisor = 10
+	calmFor      = int64(4 * time.Second)
 
 	// oneFault is the most that a delay counts. So much yields no slack yet, because after a single pause on a quiet
 	// machine, the next fault must be found as fast.
@@ -36,4 +39,7 @@ func AddDelay(s Slack, delay, now int64) Slack {
 	return Slack{delays: min(delaysAt(s, now)+added, maxSlack+oneFault), at: now}
 }
 
-func delaysAt(s Slack, now int64) int64 { return max(s.delays-(now-s.at)/decayDivisor, 0) }
+func delaysAt(s Slack, now int64) int64 {
+	calm := min(now-s.at, calmFor)
+	return max(s.delays-max(calm/decayDivisor, s.delays*calm/calmFor), 0)
+}

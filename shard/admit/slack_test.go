@@ -22,8 +22,8 @@ func TestSlackFollowsSustainedDelays(t *testing.T) {
 		if got := SlackAt(s, s.at); got != want {
 			t.Errorf("a delay every %d ms: got %d ms, want %d", every/ms, got/ms, want/ms)
 		}
-		if got := SlackAt(s, s.at+10_000*ms); got != 0 {
-			t.Errorf("a delay every %d ms: got %d ms after 10 calm seconds", every/ms, got/ms)
+		if got := SlackAt(s, s.at+4000*ms); got != 0 {
+			t.Errorf("a delay every %d ms: got %d ms after 4 calm seconds", every/ms, got/ms)
 		}
 	}
 }
