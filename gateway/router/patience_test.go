@@ -152,3 +152,10 @@ func TestSlackExcusesOnlyTimeouts(t *testing.T) {
 		t.Error("a stopped node on a busy machine counts as reachable")
 	}
 }
+
+func TestAPausedNodeIsNotUnreachable(t *testing.T) {
+	const pause = 2200 * time.Millisecond
+	if isUnreachable(pause, os.ErrDeadlineExceeded, 0) {
+		t.Errorf("a node counts as unreachable during a pause of %v", pause)
+	}
+}
