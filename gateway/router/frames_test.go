@@ -27,3 +27,17 @@ func TestPartialResponsesExtendTheWaitUpToTheDeadline(t *testing.T) {
 		})
 	}
 }
+
+func TestAListWaitsForTheTransitTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		link := testLink()
+		link.transit.Store(new(6 * time.Hour))
+		sent := exchange{nodes: []Node{{Name: "db-0", Links: []*Link{link}}}, frames: []NodeFrame{{}}}
+
+		began := time.Now()
+		_, _, err := awaitAll(&Router{}, sent, host.Clock()+int64(9*time.Hour), nil)
+		if took := time.Since(began); took != 6*time.Hour {
+			t.Errorf("got %v after %v, want a timeout after the transit time", err, took)
+		}
+	})
+}
