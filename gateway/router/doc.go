@@ -50,15 +50,16 @@
 //	152            responds     has the outcome; all attempts used the same request id
 //	240                         the budget ends: under overload, would respond with 503
 //
-// A request fails before its deadline if both replicas have been unreachable or unable to serve for 1.5 s. A failed
-// write is reported as uncertain unless every attempt was certainly not executed: there was no connection, a queue was
-// full, or the attempt arrived after its deadline.
+// A request fails before its deadline if both replicas have been unreachable or unable to serve for 1.5 s, or silent
+// for 2.5 s. A failed write is reported as uncertain unless every attempt was certainly not executed: there was no
+// connection, a queue was full, or the attempt arrived after its deadline.
 //
 // # Slow machines
 //
 // Short attempts make failover fast, but on a busy machine they would all fail. So once a request is late, and is using
 // Config.Patience, writes get longer to start, lists wait for their responses, and retries slow down. The timeouts of a
-// link grow while delays keep occurring; see [Slack].
+// link grow while delays keep occurring; see [Slack]. On a slow network, every attempt and ping gets at least four
+// round trips, and a dial that has timed out is repeated with twice the timeout.
 //
 // # Overload
 //
