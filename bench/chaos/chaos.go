@@ -33,6 +33,7 @@ type Command struct {
 	UniqueOptions bool     `help:"Like --unique, with emails that are unique per group, and usernames that ignore case."`
 	UniqueArrays  bool     `help:"Like --unique, with four unique fields, of which one is an array. Combines with --unique-options."`
 	rig.BinFlag
+	UnderFlag
 	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a fault for all shards to be in sync." default:"60s"`
 	Strict      bool          `help:"Also fail if a request exceeds the latency budget, except in a double fault or while the gateway is down. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of the time that the disks are slow."`
 	Brief       bool          `help:"Shorten each fault to 1.5 times the latency budget, and the pauses between faults to a quarter. Does not affect disk-…, double-… and noisy kinds."`
@@ -47,6 +48,8 @@ may then share a value, no free value may be refused, and lookups must agree wit
 
 A request may be late, but one that fails makes the run exit with 2. Exempt are the faults that stop or cut off
 the gateway or all nodes, and the double-… and disk-lone-… kinds. The summary counts those requests.
+
+` + underHelp + `
 
 These kinds combine two faults, and allow late requests even with --strict:
 
@@ -93,7 +96,7 @@ func (flags Command) Run(ctx context.Context) error {
 	}
 
 	err := cmp.Or(checkChaos(c), load.CheckFlags(c.Flags), sizeErr, connectionsErr, kindsErr,
-		checkAloneAfter(c.AloneAfter, kinds))
+		checkAloneAfter(c.AloneAfter, kinds), checkUnder(c))
 	if err != nil {
 		return err
 	}
@@ -105,6 +108,11 @@ func (flags Command) Run(ctx context.Context) error {
 	trials := fault.PlanTrials(c.Seed, kinds, c.Each, dev.NodeNames(nodes))
 	if c.Brief {
 		trials = fault.ShortenTrials(trials, c.Budget)
+	}
+	if c.Under != "" {
+		if trials, err = fault.PlanUnder(trials); err != nil {
+			return err
+		}
 	}
 
 	total, err := runTrials(ctx, c, trials, nil)
@@ -157,10 +165,13 @@ func chaosVerdict(r chaosReport, strict bool, planned int) check.Verdict {
 		return check.Verdict{Code: check.ExitUsage, Summary: "the run ended early; no check had failed until then"}
 	case r.Failures.Forbidden > 0:
 		return check.FailuresVerdict(r.Failures)
-	case strict && len(r.Lagged) > 0:
+	case len(r.Under.Alone) > 0:
+		summary := "FAIL: shards continued on one disk, although their witnesses were only slow"
+		return check.Verdict{Code: check.ExitAssert, Summary: summary, Reasons: r.Under.Alone}
+	case (strict || r.Under.Late > 0) && len(r.Lagged) > 0:
 		summary := check.Summaries[check.ExitLagged] + ": " + r.Lagged[0]
 		return check.Verdict{Code: check.ExitLagged, Summary: summary, Reasons: r.Lagged}
-	case strict && r.OverBudget > lateUnderNoise(r)+r.lateInDoubles+r.Failures.Exempt[fault.GatewayDown]:
+	case r.Under.Late > 0, strict && r.OverBudget > lateUnderNoise(r)+r.lateInDoubles+r.Failures.Exempt[fault.GatewayDown]:
 		return check.Verdict{Code: check.ExitBudget, Summary: check.Summaries[check.ExitBudget]}
 	case strict && r.UnderNoise != nil && r.UnderNoise.Percent() > maxOneReplicaPercent:
 		return check.Verdict{Code: check.ExitAssert,

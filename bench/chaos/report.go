@@ -47,6 +47,7 @@ type chaosReport struct {
 	Trials        []diskTrial              `json:"diskTrials,omitempty"`
 	Resizes       []resizeCost             `json:"resizes,omitempty"`
 
+	Under       underReport        `json:"under,omitzero"`
 	Failures    check.Failures     `json:"failures"`
 	Races       check.Races        `json:"races,omitzero"`
 	Replication *load.Replication  `json:"replication,omitempty"` // measured over all rounds, including faults
@@ -191,6 +192,7 @@ func chaosText(r chaosReport) string {
 		"(max %v), and %d by stalls of the probed disk\n", r.Requests, r.OverBudget, r.Budget, r.Failed,
 		load.RoundDuration(r.Max), r.Explained, load.RoundDuration(r.Stall), r.DiskExplained)
 	b.WriteString(check.FailuresText(r.Failures))
+	b.WriteString(underText(r))
 
 	fmt.Fprintf(&b, "indexes     %s\n", r.Indexes)
 	b.WriteString(report.HistoriesText(r.Histories, r.Counts))

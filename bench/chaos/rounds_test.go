@@ -26,6 +26,7 @@ func TestOnlyExemptRequestsMayFail(t *testing.T) {
 		exempt     string
 	}{
 		"a kill":                         {[]fault.Trial{kill, all}, 11, 15, ""},
+		"an old node, but no condition":  {[]fault.Trial{{Kind: "kill", OldNode: true}, kill}, 11, 15, ""},
 		"a noisy neighbour":              {[]fault.Trial{{Kind: fault.KindNoisy}, kill}, 11, 15, ""},
 		"a power loss of one node":       {[]fault.Trial{{Kind: "disk-torn", Draw: 1}, kill}, 11, 15, ""},
 		"a power loss of all nodes":      {[]fault.Trial{{Kind: "disk-torn"}, kill}, 11, 15, fault.AllNodesDown},
@@ -45,7 +46,8 @@ func TestOnlyExemptRequestsMayFail(t *testing.T) {
 		failed := late
 		failed.Failed = true
 		o := load.Outcome{Tally: load.Tally{Late: []target.Sample{late, failed}}}
-		r := chaosReport{Failures: check.AddFailures(check.Failures{}, o, time.Time{}, exemptions(c.round, events))}
+		exempt := exemptions(c.round, events, false)
+		r := chaosReport{Failures: check.AddFailures(check.Failures{}, o, time.Time{}, exempt)}
 
 		wantCode, wantLine := check.ExitPass, "1 requests failed while "+c.exempt
 		if c.exempt == "" {

@@ -29,6 +29,7 @@ type UpgradeCommand struct {
 	Wipe        bool          `help:"Also rebuild a wiped node of either version from the other version's snapshots." default:"true" negatable:""`
 	Grow        bool          `help:"Also add a node to the upgraded cluster, under the same load."`
 	Soak        time.Duration `help:"How long the upgraded cluster runs before bench activates the new protocol version. Above 10m, the cluster does so by itself." default:"0s"`
+	UnderFlag
 }
 
 // versionTimeout is how long a binary may take to print its version.
@@ -45,19 +46,21 @@ of names must be refused until the new protocol is active. An old gateway must t
 have attributes, and the index must serve. If the old release has such indexes, it must serve in every round.
 
 Requests may be late, but may fail only while the single gateway restarts or runs the old version. Only a
---soak above ten minutes, on an idle machine, covers the automatic switch to a new protocol version.`
+--soak above ten minutes, on an idle machine, covers the automatic switch to a new protocol version.
+
+With --under, the checks of that flag begin once all nodes are new. Until then, each step must only finish.`
 }
 
 // Run treats the steps of the upgrade as the faults of a chaos run, so that the checks of "bench chaos" apply.
 func (c UpgradeCommand) Run(ctx context.Context) error {
 	nodes := min(max(c.Nodes, 1), shard.MaxShards)
-	chaos := Command{Flags: c.Flags, Rate: c.Rate, Nodes: c.Nodes, SyncTimeout: c.SyncTimeout}
+	chaos := Command{Flags: c.Flags, Rate: c.Rate, Nodes: c.Nodes, SyncTimeout: c.SyncTimeout, UnderFlag: c.UnderFlag}
 	chaos.Bin = c.From
 
 	var err error
 	chaos.Connections, _, err = rig.Connections(c.Connections, rig.FilesNeeded(nodes))
 	err = cmp.Or(checkUpgrade(c), load.CheckFlags(c.Flags),
-		rig.CheckNodes(c.Nodes), err)
+		rig.CheckNodes(c.Nodes), checkUnder(chaos), err)
 	if err != nil {
 		return err
 	}
@@ -115,6 +118,9 @@ func checkUpgrade(c UpgradeCommand) error {
 	if c.Grow && c.Nodes >= maxNodes {
 		return fmt.Errorf("%w: --grow adds a node, but a cluster can grow to at most %d nodes",
 			rig.ErrSettings, maxNodes)
+	}
+	if under := conditions[c.Under]; c.Grow && under.Sync.Max+under.Network.Max > 0 {
+		return fmt.Errorf("%w: --under %s would not slow the node that --grow adds", rig.ErrSettings, c.Under)
 	}
 
 	return cmp.Or(

@@ -17,6 +17,11 @@ type Exemption struct {
 	From, To time.Duration // relative to the start of the run
 }
 
+// ExemptionOf returns the index of the first exemption that overlaps a time, or -1.
+func ExemptionOf(exemptions []Exemption, from, to time.Duration) int {
+	return slices.IndexFunc(exemptions, func(e Exemption) bool { return to > e.From && from < e.To })
+}
+
 // Failures counts the failed requests of a load that does not judge latency. Unlike Budget, it excuses none by a stall
 // of the machine, which may only make a request late.
 type Failures struct {
@@ -41,7 +46,7 @@ func AddFailures(f Failures, o load.Outcome, began time.Time, exemptions []Exemp
 		if !s.Failed || s.Blame != cluster.OfTarget { // the others are reported as shortages
 			continue
 		}
-		if i := slices.IndexFunc(exemptions, func(e Exemption) bool { return s.Done > e.From && s.Sent < e.To }); i >= 0 {
+		if i := ExemptionOf(exemptions, s.Sent, s.Done); i >= 0 {
 			f.Exempt[exemptions[i].While]++
 			continue
 		}

@@ -20,6 +20,7 @@ type OwnSettings struct {
 	Flags         []string // further flags for each node
 	Env           []string // further NAME=VALUE entries for the environment of every process
 	Disks         bool     // preload the library that injects disk faults into the nodes
+	SlowSyncs     bool     // preload it too, but keep the size of SST files, because each one costs a sync
 	Direct        bool     // omit the proxies, which saves CPU time but rules out network faults
 	Tap           bool     // have the proxies watch the frames, for Contacted; they cannot with TLS
 	Reuse         bool     // keep the data that an earlier disposable cluster left in Dir
@@ -75,7 +76,7 @@ func OpenOwn(ctx context.Context, set OwnSettings) (Own, error) {
 	}
 
 	processes, err := dev.Start(ctx, own.Plan)
-	if err == nil && set.Disks {
+	if err == nil && len(own.Plan.Wraps) > 0 {
 		err = CheckShims(own.Plan)
 	}
 	if err != nil {
@@ -115,11 +116,14 @@ func planOwn(set OwnSettings) (dev.Plan, error) {
 	plan, err := dev.Settle(dev.Plan{Dir: set.Dir, Bin: set.Bin, HTTP: addrs[set.Nodes], Nodes: set.Nodes,
 		Shards: set.Shards, Port: minPort, Indexes: set.Indexes, Flags: set.Flags, Env: set.Env})
 	plan.Addrs = addrs[:set.Nodes]
-	if err != nil || !set.Disks {
+	if err != nil || !set.Disks && !set.SlowSyncs {
 		return plan, err
 	}
 
 	plan.Wraps, err = Shims(plan)
+	if !set.Disks {
+		return plan, err
+	}
 	for i, wrap := range plan.Wraps {
 		// Make the SST files small, so that even small shards have several files and levels.
 		plan.Wraps[i] = append(wrap, "TANDEM_TABLE_KB=2")

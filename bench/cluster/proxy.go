@@ -30,6 +30,13 @@ type gates struct {
 	forward  bool // lets bytes pass from the process that opened the connection
 	backward bool // lets bytes pass to the process that opened the connection
 	refuse   bool // reset existing and new connections
+	delay    Span // how long bytes take in either direction
+}
+
+// gate is the part of gates that concerns one direction.
+type gate struct {
+	open  bool
+	delay Span
 }
 
 var openGates = gates{forward: true, backward: true}
@@ -75,7 +82,7 @@ func addProxies(own Own) (dev.Plan, []link, error) {
 // tunnel is one connection through a proxy.
 type tunnel struct {
 	client            net.Conn
-	forward, backward chan bool // each passes the latest state of one direction's gate to pump; true for open
+	forward, backward chan gate // each passes the latest state of one direction's gate to pump
 	ended             chan struct{}
 }
 
@@ -99,9 +106,8 @@ func runLink(l link) {
 				continue
 			}
 
-			t := tunnel{client, make(chan bool, 1), make(chan bool, 1), make(chan struct{})}
-			t.forward <- current.forward
-			t.backward <- current.backward
+			t := tunnel{client, make(chan gate, 1), make(chan gate, 1), make(chan struct{})}
+			applyGates([]tunnel{t}, current)
 			tunnels = slices.DeleteFunc(tunnels, func(old tunnel) bool { return host.IsClosed(old.ended) })
 			tunnels = append(tunnels, t)
 			go runTunnel(t, l)
@@ -127,13 +133,13 @@ func applyGates(tunnels []tunnel, g gates) {
 		if g.refuse {
 			reset(t.client)
 		}
-		replace(t.forward, g.forward || g.refuse)
-		replace(t.backward, g.backward || g.refuse)
+		replace(t.forward, gate{g.forward || g.refuse, g.delay})
+		replace(t.backward, gate{g.backward || g.refuse, g.delay})
 	}
 }
 
 // replace sends a value to a one-slot channel, dropping any unread value. The caller must be the only sender.
-func replace(slot chan bool, value bool) {
+func replace(slot chan gate, value gate) {
 	select {
 	case <-slot:
 	default:
@@ -203,28 +209,36 @@ func runTunnel(t tunnel, l link) {
 	pumps.Wait()
 }
 
-// pump copies bytes in one direction. After it receives false on gate, it holds back what it has read until it receives
-// true. A tap learns of a frame before the receiver does, and so before any response.
-func pump(from, to net.Conn, gate <-chan bool, tap chan<- struct{}) {
-	open := <-gate
+// pump copies bytes in one direction. While its gate is closed, it holds back what it has read.
+// A tap learns of a frame before the receiver does, and so before any response.
+func pump(from, to net.Conn, changes <-chan gate, tap chan<- struct{}) {
+	g := <-changes
 	buffer := make([]byte, 64<<10)
 	var untapped []byte
+	var line chan parcel // from the first delay on, all bytes take it, which keeps their order
+	var delivery sync.WaitGroup
 
 	for {
 		n, err := from.Read(buffer)
 
 		select {
-		case open = <-gate:
+		case g = <-changes:
 		default:
 		}
-		for !open {
-			open = <-gate
+		for !g.open {
+			g = <-changes
 		}
 
 		if tap != nil {
 			untapped = tapFrames(append(untapped, buffer[:n]...), tap)
 		}
-		if n > 0 {
+		if line == nil && g.delay.Max > 0 {
+			line = make(chan parcel, maxParcels)
+			delivery.Go(func() { deliver(line, to) })
+		}
+		if line != nil {
+			line <- parcel{slices.Clone(buffer[:n]), time.Now().Add(g.delay.Draw())}
+		} else if n > 0 {
 			if _, err := to.Write(buffer[:n]); err != nil {
 				break
 			}
@@ -234,9 +248,31 @@ func pump(from, to net.Conn, gate <-chan bool, tap chan<- struct{}) {
 		}
 	}
 
+	if line != nil {
+		close(line)
+		delivery.Wait()
+	}
+
 	// Reset both connections. Any bytes that the pump for the opposite direction is holding back are lost.
 	reset(from)
 	reset(to)
+}
+
+// parcel is bytes on their way through a slow network.
+type parcel struct {
+	bytes []byte
+	due   time.Time
+}
+
+// maxParcels is how many reads may be on their way in one direction. It is large, so that a delay limits no rate.
+const maxParcels = 1024
+
+// deliver writes each parcel when it is due. If a write fails, so does the opposite pump's read, which ends the tunnel.
+func deliver(line <-chan parcel, to net.Conn) {
+	for p := range line {
+		time.Sleep(time.Until(p.due))
+		_, _ = to.Write(p.bytes)
+	}
 }
 
 // isCut reports whether any of the network faults in cuts blocks the bytes from one process to another.

@@ -35,6 +35,13 @@ const (
 	FaultJoin   = "join"   // starts a node that is not in the plan, without waiting for it
 )
 
+// The kinds of step that impose a Condition. They are independent of the faults: neither undoes the other.
+const (
+	faultHold    = "hold"    // like FaultPause, but does nothing if the node is down or has yet to join
+	faultRelease = "release" // undoes faultHold
+	faultDelay   = "delay"   // sets the delay of all proxies to Step.Delay
+)
+
 // The kinds of step that disk trials use.
 const (
 	FaultFlip     = "flip"      // flips a bit in a file
@@ -55,6 +62,7 @@ type Step struct {
 
 	Other  string // for FaultCut and FaultRefuse: a process, "peers" (all other nodes) or "all" (the gateway too)
 	OneWay bool
+	Delay  Span   // for faultDelay
 	Bin    string // for a start: the directory of the binary to run from now on; "" for no change
 	Flag   string // for a start: a further flag, this time only
 
@@ -99,32 +107,56 @@ func operate(p dev.Plan, processes []dev.Process, links []link, orders <-chan or
 	names := dev.ProcessNames(p)
 	commands := dev.Commands(p)
 	addrs := slices.Concat(p.Addrs, []string{p.HTTP})
-	stopped := make([]bool, len(names)) // true for a process that was stopped on purpose, by an order
+	stopped := make([]bool, len(names))                  // true for a process that was stopped on purpose, by an order
+	paused, held := map[string]bool{}, map[string]bool{} // by a fault and by a condition; a process needs neither to run
 	var cuts []Step
+	var delay Span
 
 	for o := range orders {
 		s := o.step
 		i := slices.Index(names, s.Node)
-		if i < 0 && s.Kind != FaultHeal && s.Kind != FaultLook && s.Kind != FaultJoin {
+		needsNoProcess := []string{FaultHeal, FaultLook, FaultJoin, faultHold, faultRelease, faultDelay}
+		if i < 0 && !slices.Contains(needsNoProcess, s.Kind) {
 			o.done <- fmt.Errorf("%w: unknown process %q, expected one of %v", ErrFault, s.Node, names)
 			continue
 		}
 
 		switch s.Kind {
-		case FaultCut, FaultRefuse, FaultHeal:
+		case FaultCut, FaultRefuse, FaultHeal, faultDelay:
 			if len(links) == 0 {
 				o.done <- fmt.Errorf("%w: connections can be cut only if they go through bench's proxies", ErrFault)
 				continue
 			}
 
-			cuts = append(cuts, s)
-			if s.Kind == FaultHeal {
+			switch s.Kind {
+			case faultDelay:
+				delay = s.Delay
+			case FaultHeal:
 				cuts = nil
+			default:
+				cuts = append(cuts, s)
 			}
 			for _, l := range links {
-				setGates(l, gatesOf(l, cuts))
+				g := gatesOf(l, cuts)
+				g.delay = delay
+				setGates(l, g)
 			}
 			o.done <- nil
+
+		case faultHold, faultRelease:
+			held[s.Node] = s.Kind == faultHold
+			if i >= 0 && !paused[s.Node] {
+				_ = signalProcess(processes[i], s.Kind) // it may be down
+			}
+			o.done <- nil
+
+		case FaultPause, FaultResume:
+			paused[s.Node] = s.Kind == FaultPause
+			if held[s.Node] && s.Kind == FaultResume {
+				o.done <- nil
+				continue
+			}
+			o.done <- signalProcess(processes[i], s.Kind)
 
 		case FaultLook:
 			o.done <- unexpectedExit(processes, stopped)
@@ -156,6 +188,7 @@ func operate(p dev.Plan, processes []dev.Process, links []link, orders <-chan or
 				o.done <- err
 				continue
 			}
+			paused[s.Node] = paused[s.Node] && child.Cmd == processes[i].Cmd // a pause ends with its process
 			processes[i] = child
 			stopped[i] = false
 
@@ -216,10 +249,12 @@ func unexpectedExit(processes []dev.Process, stopped []bool) error {
 
 // faultSignals maps kinds of step to the signals that they send.
 var faultSignals = map[string]syscall.Signal{
-	FaultKill:   syscall.SIGKILL,
-	FaultTerm:   syscall.SIGTERM,
-	FaultPause:  syscall.SIGSTOP,
-	FaultResume: syscall.SIGCONT,
+	FaultKill:    syscall.SIGKILL,
+	FaultTerm:    syscall.SIGTERM,
+	FaultPause:   syscall.SIGSTOP,
+	FaultResume:  syscall.SIGCONT,
+	faultHold:    syscall.SIGSTOP,
+	faultRelease: syscall.SIGCONT,
 }
 
 // signalProcess sends the signal for a kind of step. After SIGKILL or SIGTERM, it waits for the process to exit.
