@@ -61,6 +61,7 @@ CHAOS := long
 SHORT_KINDS := kill,term,pause,cut,oneway,gateway,all,disk-eio-sync,disk-short-write,disk-eio-read,disk-flip-wal,disk-flip-sst,disk-torn,disk-old-copy
 KINDS = $(if $(filter short,$(CHAOS)),$(SHORT_KINDS))
 EACH :=
+UNDER := throttled in-turn pauses slow-network slow-disks uneven-disks
 BASE :=
 TLS :=
 RESULTS := results
@@ -74,7 +75,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build macos install uninstall deb run verify bench compare overload chaos soak drill resize build-release upgrade test unit-test smoke-test container-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim sim-all sim-search planted base-images images build-image release-base-image release-image sbom compose-test images-storage-test install-test deploy-test clean
+.PHONY: help deps test-deps build macos install uninstall deb run verify bench compare overload chaos slowness soak drill resize build-release upgrade test unit-test smoke-test container-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim sim-all sim-search planted base-images images build-image release-base-image release-image sbom compose-test images-storage-test install-test deploy-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -170,6 +171,14 @@ overload: build ## measure and check successful requests per second at 256 to 8,
 chaos: build ## kill, pause and partition nodes under load 200 times each, then 10 times beside a noisy neighbour; CHAOS=short for twice each plus some disk faults, KINDS=kinds such as disk or noisy, TLS=1 for TLS between processes, EACH=count
 	@$(if $(TLS),bin/node certs init --if-missing --clients client --dir $(RESULTS)/certs && TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),$(if $(filter short,$(CHAOS)),2,200)) $(if $(KINDS),--kinds $(KINDS)) --out $(RESULTS)/chaos $(ARGS)
 	@$(if $(KINDS),,$(if $(TLS),TANDEM_BENCH_CERTS=$(abspath $(RESULTS))/certs) bin/bench chaos --each $(or $(EACH),10) --kinds noisy --out $(RESULTS)/chaos-noisy $(ARGS))
+
+slowness: KINDS := kill,term,pause
+slowness: build ## kill, stop and pause the Raft leader and a follower while all nodes are slow, in each of six ways; UNDER=conditions, KINDS=other faults, EACH=count, ARGS=extra flags
+	@failed=; for condition in $(UNDER); do \
+	  bin/bench chaos --under $$condition --kinds $(KINDS) --each $(or $(EACH),2) --rate 50 --records 500 \
+	    --out $(RESULTS)/slowness/$$condition $(ARGS) || failed="$$failed $$condition"; \
+	done; \
+	[ -z "$$failed" ] || { echo "failed under:$$failed"; exit 1; }
 
 soak: build ## use all features at once while nodes fail and change, and check all data; SOAK=duration, ARGS=extra flags
 	@bin/bench soak $(if $(SOAK),--duration $(SOAK)) --out $(RESULTS)/soak $(ARGS)

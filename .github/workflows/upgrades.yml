@@ -1,5 +1,6 @@
-# Each change is tested with a rolling upgrade from the oldest and the newest release. This adds those in between.
-name: upgrades
+# Each change is tested with a rolling upgrade from the oldest and the newest release. This adds those in between,
+# and the faults and the upgrade on slow nodes, of which each change gets only a sample.
+name: nightly
 
 on:
   schedule:
@@ -10,7 +11,14 @@ permissions:
   contents: read
 
 jobs:
-  all-releases:
+  long-runs:
+    strategy:
+      fail-fast: false
+      matrix:
+        command:
+          - make upgrade ARGS='--rate 150 --records 1000 --max-stall 10s'
+          - make upgrade RELEASE=cabe7a33 ARGS='--under throttled --rate 50 --records 500 --max-stall 10s'
+          - make slowness ARGS='--max-stall 10s'
     # The released commits build only on Debian 12.
     runs-on: ubuntu-24.04
     container: debian:bookworm
@@ -29,5 +37,4 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - name: Rolling upgrade from each supported release
-        run: make upgrade ARGS='--rate 150 --records 1000 --max-stall 10s'
+      - run: ${{ matrix.command }}
