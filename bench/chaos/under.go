@@ -61,8 +61,8 @@ func checkUnder(c Command) error {
 	case !known:
 		return fmt.Errorf("%w: --under: expected one of %s, found %q", rig.ErrSettings,
 			strings.Join(slices.Sorted(maps.Keys(conditions)), ", "), c.Under)
-	case c.Nodes < 3 || err == nil && aloneAfter == 0:
-		return fmt.Errorf("%w: --under needs witnesses, and so three nodes and no --alone-after 0", rig.ErrSettings)
+	case err == nil && aloneAfter == 0:
+		return fmt.Errorf("%w: --under needs witnesses, which --alone-after 0 turns off", rig.ErrSettings)
 	case c.Brief:
 		return fmt.Errorf("%w: --under needs long faults, which --brief would shorten", rig.ErrSettings)
 	}
