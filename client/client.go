@@ -25,7 +25,7 @@ type Options struct {
 	TokenFile      string        // a file with the token, which is read again when it changes
 	TokenSource    TokenSource   // supplies a token that changes
 	CAFile         string        // a PEM file with the CAs to trust for HTTPS, instead of the system's
-	AttemptTimeout time.Duration // the longest wait for one response; the default is 2 s, and 6 s after a timeout
+	AttemptTimeout time.Duration // the longest wait for one response; by default 10 s, with a second attempt after 2 s
 
 	// Transport sends the HTTP requests instead of the client's own connections. It must end a request when its context
 	// ends, and must not repeat one itself, except as net/http does. Close leaves it open.

@@ -133,7 +133,7 @@ func TestASlowGatewayFailsNoCall(t *testing.T) {
 	withGateways(t, func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/api/") {
 			select {
-			case <-time.After(5 * time.Second):
+			case <-time.After(9 * time.Second):
 			case <-r.Context().Done():
 			}
 		}
@@ -146,6 +146,126 @@ func TestASlowGatewayFailsNoCall(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// after responds like then, unless the client hangs up within a delay.
+func after(delay time.Duration, then http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case <-time.After(delay):
+			then(w, r)
+		case <-r.Context().Done():
+		}
+	}
+}
+
+// writeCalls has a write for each of the two loops that make attempts.
+var writeCalls = map[string]func(context.Context, *Client) error{
+	"update": func(ctx context.Context, c *Client) error {
+		_, err := c.Update(ctx, "a", Patch{Name: new("n")})
+		return err
+	},
+	"batch": func(ctx context.Context, c *Client) error {
+		_, err := c.Batch(ctx, OpDelete("a"))
+		return err
+	},
+}
+
+func TestManySlowWritesAllSucceed(t *testing.T) {
+	slow := after(2500*time.Millisecond, succeed)
+	for name, serve := range map[string]http.HandlerFunc{
+		"slow cluster": func(w http.ResponseWriter, r *http.Request) {
+			map[bool]http.HandlerFunc{true: slow, false: succeed}[strings.HasPrefix(r.URL.Path, "/api/")](w, r)
+		},
+		"a slow gateway, which a still slower one outruns in probes": func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Host == "a":
+				slow(w, r)
+			case strings.HasPrefix(r.URL.Path, "/api/"):
+				after(2900*time.Millisecond, succeed)(w, r)
+			}
+		},
+	} {
+		for kind, write := range writeCalls {
+			var failed atomic.Int64
+			withGateways(t, inProcess(serve), func(t *testing.T, c *Client) {
+				var calls sync.WaitGroup
+				for range 250 {
+					calls.Go(func() {
+						ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+						defer cancel()
+						if write(ctx, c) != nil {
+							failed.Add(1)
+						}
+					})
+					time.Sleep(40 * time.Millisecond)
+				}
+				calls.Wait()
+			})
+			if n := failed.Load(); n > 0 {
+				t.Errorf("%s, %s: %d of 250 failed", name, kind, n)
+			}
+		}
+	}
+}
+
+func TestTwoOpenAttemptsAtAWrite(t *testing.T) {
+	missing := func(w http.ResponseWriter, r *http.Request) {
+		const problem = `{"detail":"user a not found"}`
+		if strings.HasSuffix(r.URL.Path, "/batch") {
+			fmt.Fprintf(w, `{"status":404,"problem":%s}`, problem)
+		} else {
+			respond(404, "", problem)(w, r)
+		}
+	}
+	const slow = 3 * time.Second
+
+	for name, c := range map[string]struct {
+		first, second http.HandlerFunc
+		class         error
+		uncertain     bool
+	}{
+		"the first succeeds":             {after(slow, succeed), hang, nil, false},
+		"the second succeeds":            {hang, succeed, nil, false},
+		"the second is refused":          {after(slow, succeed), respond(503, "60", notExecuted), nil, false},
+		"the second finds the stamp old": {after(slow, succeed), stale("newer"), nil, false},
+		"only the first is rejected":     {after(slow, missing), after(slow, succeed), nil, false},
+		"both are rejected":              {after(slow, missing), after(slow, missing), ErrNotFound, false},
+		"the first may yet be applied":   {hang, missing, ErrNotFound, true},
+		"the second may yet be applied":  {after(slow, missing), hang, ErrNotFound, true},
+	} {
+		for kind, write := range writeCalls {
+			var arrived, open atomic.Int64
+			var identity atomic.Value
+			serve := func(w http.ResponseWriter, r *http.Request) {
+				if !strings.HasPrefix(r.URL.Path, "/api/") {
+					return
+				}
+				if r.Header.Get(api.StampHeader) == api.NoStamp {
+					stale("s")(w, r)
+					return
+				}
+				open.Add(1)
+				defer open.Add(-1)
+
+				mine := r.Header.Get("Idempotency-Key") + " " + r.Header.Get(api.StampHeader)
+				if other := identity.Swap(mine); other != nil && other != mine {
+					t.Errorf("%s, %s: the attempts have the keys and stamps %q and %q", name, kind, other, mine)
+				}
+				map[bool]http.HandlerFunc{true: c.first, false: c.second}[arrived.Add(1) == 1](w, r)
+			}
+
+			withGateways(t, serve, func(t *testing.T, client *Client) {
+				err := write(t.Context(), client)
+				if !errors.Is(err, c.class) || errors.Is(err, ErrUncertain) != c.uncertain {
+					t.Errorf("%s, %s: got %v, want %v and uncertain = %t", name, kind, err, c.class, c.uncertain)
+				}
+				if open.Load() > 0 {
+					t.Errorf("%s, %s: an attempt outlasts its call, and could undo the next", name, kind)
+				}
+			})
+		}
+	}
 }
 
 func TestRetriesDoNotMultiplyAnOverload(t *testing.T) {

@@ -18,10 +18,10 @@ import (
 )
 
 // The timeouts without Options.AttemptTimeout. The first leaves time to try again after a request that hangs. The
-// second outlasts a gateway's 5 s.
+// second outlasts a gateway's deadlines, of which a list's 9 s is the longest.
 const (
 	defaultAttemptTimeout = 2 * time.Second
-	defaultLateTimeout    = 6 * time.Second
+	defaultLateTimeout    = 10 * time.Second
 )
 
 // restTransport sends requests through gateways.

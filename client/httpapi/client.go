@@ -65,8 +65,8 @@ func WithContext(ctx context.Context, c Client) Client {
 	return c
 }
 
-// WithLateTimeout returns a client that waits this long for a response once an attempt has timed out, or if it cannot
-// repeat the request. Its first attempts then leave a hung gateway early, and yet it gets a slow one's response.
+// WithLateTimeout returns a client that waits this long for a response, and after its own timeout only makes a second
+// attempt beside the first. So it leaves a hung gateway early, and yet it gets a slow one's response.
 func WithLateTimeout(c Client, timeout time.Duration) Client {
 	c.lateTimeout = timeout
 

@@ -43,11 +43,12 @@ type transport struct {
 
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	now := reload(t)
-	if fixed, ok := r.Context().Value(callTokenKey{}).(*callToken); ok {
-		if fixed.token == "" || fixed.file != t.flags.TokenFile {
-			*fixed = callToken{t.flags.TokenFile, now.token}
+	if fixed, ok := r.Context().Value(callTokenKey{}).(*atomic.Pointer[callToken]); ok {
+		if last := fixed.Load(); last.token == "" || last.file != t.flags.TokenFile {
+			fixed.CompareAndSwap(last, &callToken{t.flags.TokenFile, now.token})
+		} else {
+			now.token = last.token
 		}
-		now.token = fixed.token
 	}
 
 	isSafe := r.URL.Scheme == t.gateway.Scheme || r.URL.Scheme == "https"
@@ -224,5 +225,8 @@ func withToken(ctx context.Context, g gateway) (context.Context, error) {
 		}
 	}
 
-	return context.WithValue(ctx, callTokenKey{}, &fixed), nil
+	shared := new(atomic.Pointer[callToken]) // two attempts may be open at once
+	shared.Store(&fixed)
+
+	return context.WithValue(ctx, callTokenKey{}, shared), nil
 }
