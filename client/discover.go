@@ -29,7 +29,11 @@ const (
 	defaultShards  = 24
 	defaultPort    = "7400"
 
-	askTimeout     = 500 * time.Millisecond // for one node to describe its cluster
+	// The time for one node to describe its cluster. It begins short, because a node that hangs delays every round, and
+	// doubles for nodes that are slow or far away.
+	minAskTimeout = 500 * time.Millisecond
+	maxAskTimeout = 2 * time.Second
+
 	askPause       = 100 * time.Millisecond
 	maxDescription = 1 << 20 // bytes
 	viewsPoll      = 2 * time.Millisecond
@@ -129,11 +133,11 @@ type description struct {
 
 // discover asks the nodes of a URL about their cluster, until one responds or ctx ends.
 func discover(ctx context.Context, given cluster) (cluster, error) {
-	for {
+	for timeout := minAskTimeout; ; timeout = min(2*timeout, maxAskTimeout) {
 		descriptions := make([]description, len(given.members))
 		var asking sync.WaitGroup
 		for i, seed := range given.members {
-			asking.Go(func() { descriptions[i] = describe(ctx, seed.Address) })
+			asking.Go(func() { descriptions[i] = describe(ctx, seed.Address, timeout) })
 		}
 		asking.Wait()
 
@@ -149,16 +153,16 @@ func discover(ctx context.Context, given cluster) (cluster, error) {
 }
 
 // describe asks one node about itself and its cluster.
-func describe(ctx context.Context, address string) (d description) {
+func describe(ctx context.Context, address string, timeout time.Duration) (d description) {
 	// The connection has its own deadline, so that the error tells what the node did, not that ctx has ended.
-	dialer := net.Dialer{Timeout: askTimeout}
+	dialer := net.Dialer{Timeout: timeout}
 	conn, err := dialer.DialContext(context.WithoutCancel(ctx), "tcp", address)
 	if err != nil {
 		return description{err: err}
 	}
 	defer conn.Close()
 
-	_ = conn.SetDeadline(time.Now().Add(askTimeout)) // if this fails, so does the write
+	_ = conn.SetDeadline(time.Now().Add(timeout)) // if this fails, so does the write
 	_, err = io.WriteString(conn, "STATUS\nNODES\n")
 	in := json.NewDecoder(io.LimitReader(conn, maxDescription))
 	err = cmp.Or(err, in.Decode(&d.status), in.Decode(&d.nodes))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/router"
 	"tandem/wire/host"
@@ -21,7 +22,7 @@ func rediscover(t directTransport, given cluster, start func([]host.Member) *rou
 	for host.Sleep(t.life, rediscoverEvery) {
 		current := t.router.Load()
 		states := router.NodeStates(current, current.Views.Load())
-		ctx, cancel := context.WithTimeout(t.life, rediscoverEvery)
+		ctx, cancel := context.WithTimeout(t.life, httpapi.RetryWindow) // as for Connect
 
 		switch {
 		case slices.ContainsFunc(states, func(node api.NodeHealth) bool { return node.Up }):

@@ -1,18 +1,21 @@
 package client
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"net"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/wire/host"
 )
 
-// connectToFakes returns a direct client whose URL names a service that lists the current members.
-func connectToFakes(t *testing.T, store *fake.Store, members func() any) *Client {
+// serveMembers returns the address of a service that lists the current members.
+func serveMembers(t *testing.T, store *fake.Store, members func() any) string {
 	t.Helper()
 	service, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -28,13 +31,33 @@ func connectToFakes(t *testing.T, store *fake.Store, members func() any) *Client
 		}
 	}()
 
-	c, err := Connect(t.Context(), directScheme+service.Addr().String(), Options{})
+	return service.Addr().String()
+}
+
+// connectToFakes returns a direct client whose URL names such a service.
+func connectToFakes(t *testing.T, store *fake.Store, members func() any) *Client {
+	t.Helper()
+	c, err := Connect(t.Context(), directScheme+serveMembers(t, store, members), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
 
 	return c
+}
+
+func TestConnectWaitsLongerForASlowNode(t *testing.T) {
+	store, _, members := fake.StartCluster(t)
+	service := serveMembers(t, store, func() any {
+		time.Sleep(minAskTimeout + askPause)
+		return members
+	})
+
+	ctx, cancel := context.WithTimeout(t.Context(), fake.Patience)
+	defer cancel()
+	if _, err := discover(ctx, cluster{members: []host.Member{{Address: service}}}); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestTheURLIsAskedAgainOnceAllNodesHaveMoved(t *testing.T) {
