@@ -61,6 +61,8 @@ func (c Client) Batch(ctx context.Context, ops ...Op) ([]Result, error) {
 	return results, first
 }
 
+func costOf(op *Op) int { return 1 + shard.RecordText((*shard.Record)(&op.record))/bytesPerCost }
+
 // partSize returns how many writes from the front of ops can be sent together. They are valid and have different users,
 // so that any of them can be retried without overtaking another. An invalid write is a part of its own.
 func partSize(ops []Op) int {
@@ -68,7 +70,7 @@ func partSize(ops []Op) int {
 	cost := 0
 	for i := range ops {
 		op := &ops[i]
-		cost += 1 + shard.RecordText((*shard.Record)(&op.record))/bytesPerCost
+		cost += costOf(op)
 		if op.kind == 0 || op.err != nil || users[op.record.ID] || cost > maxPartCost {
 			return max(i, 1)
 		}

@@ -30,12 +30,9 @@ const (
 	defaultMaxInFlight = 512
 	maxMaxInFlight     = 1 << 16
 
-	// Heavy requests are pages, counts, parts of batches, and writes of more than largeBytes. Many of them at once
-	// would delay a node's lease renewals.
-	maxHeavy   = 4
-	largeBytes = 1 << 10
-
-	maxScans = 2 // as in a gateway
+	// maxQueueWait is how long a request may wait for the client's limits. Its deadline begins afterwards, because under
+	// overload every request would otherwise start too late to finish.
+	maxQueueWait = httpapi.RetryWindow
 
 	// The budget for retries at a slow or busy node, which keeps them from adding to an overload. It is small because
 	// each of many clients has its own. Failover is exempt.
@@ -66,8 +63,7 @@ type directTransport struct {
 	certs      certs.Source
 	life       context.Context
 	private    bool // see Client.WithPrivate
-
-	light, heavy, scans wavePool
+	limits     *limits
 }
 
 // connectDirect starts a router for the nodes in a URL, and waits until one of them has told it the views.
@@ -112,11 +108,11 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 		return nil, invalid("Options.CertDir: %v", err)
 	}
 
-	t := directTransport{certs: source, life: life, light: newPool(cmp.Or(o.MaxInFlight, defaultMaxInFlight)),
-		heavy: newPool(maxHeavy), scans: newPool(maxScans),
+	t := directTransport{certs: source, life: life,
+		limits: newLimits(cmp.Or(o.MaxInFlight, defaultMaxInFlight), layout.Shards),
 		router: new(atomic.Pointer[router.Router]), background: new(sync.WaitGroup)}
 	gate := router.Gate{
-		IsBusy:     func() bool { return len(t.light.slots) >= router.BusyFrom },
+		IsBusy:     func() bool { return len(t.limits.shared) >= router.BusyFrom },
 		AllowRetry: rate.NewLimiter(retriesPerSecond, retryBurst).Allow,
 	}
 	start := func(members []host.Member) *router.Router {
@@ -139,14 +135,8 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 	return t, nil
 }
 
-// close waits for the requests in flight, by taking all slots.
 func (t directTransport) close() {
-	for _, pool := range []wavePool{t.light, t.heavy} {
-		for range cap(pool.slots) {
-			pool.slots <- struct{}{}
-		}
-	}
-
+	drain(t.limits)
 	t.background.Wait()
 	router.Stop(t.router.Load())
 	certs.Stop(t.certs)
@@ -168,20 +158,23 @@ func hiddenBy(t *directTransport, r *router.Router) []string {
 	return r.Views.Load().Private.Keys
 }
 
-func isLarge(op *Op) bool { return shard.RecordText((*shard.Record)(&op.record)) > largeBytes }
+// claimOf returns the claim of a single get or write.
+func claimOf(l *limits, layout shard.Layout, op *Op) claim {
+	s, _ := shard.ShardOf(layout, op.record.ID)
+	c := slotClaim(l, s)
+	if shard.RecordText((*shard.Record)(&op.record)) > largeBytes {
+		c.budget, c.cost = l.large[s], min(costOf(op), largeBudget)
+	}
+
+	return c
+}
 
 func (t directTransport) do(ctx context.Context, op Op) (user User, err error) {
 	if op.err != nil {
 		return User{}, op.err
 	}
 
-	pool := t.light
-	if isLarge(&op) {
-		pool = t.heavy
-	}
-
-	began := host.Clock()
-	w, err := take(ctx, t.life, pool)
+	held, w, err := take(ctx, t.life, claimOf(t.limits, t.router.Load().Layout, &op), maxQueueWait)
 	if err != nil {
 		return User{}, err
 	}
@@ -190,32 +183,31 @@ func (t directTransport) do(ctx context.Context, op Op) (user User, err error) {
 	w.Cancel = ctx.Done()
 	r := t.router.Load()
 	setOperation(&w.Operations[0], r.Layout, &op, t.private)
-	outcome := &router.Do(r, w, began)[0].Outcome
+	outcome := &router.Do(r, w, host.Clock())[0].Outcome
 
 	if err = errorOf(ctx, &op, outcome); err == nil && op.kind != wire.Delete {
 		user = userFromRecord(&outcome.Message.Record, api.Include{TagSuffix: outcome.TagSuffix, Hidden: hiddenBy(&t, r)})
 		user.ID = op.record.ID
 	}
-	giveBack(pool, w)
+	giveBack(held, w)
 
 	return user, err
 }
 
 func (t directTransport) getAll(ctx context.Context, ids []string) (users []User, err error) {
-	began := host.Clock()
-	w, err := take(ctx, t.life, t.heavy)
+	held, w, err := take(ctx, t.life, bulkClaim(t.limits, t.limits.gets, len(ids)), maxQueueWait)
 	if err != nil {
 		return nil, err
 	}
 
 	w = router.NextWave(w, len(ids))
-	defer giveBack(t.heavy, w)
+	defer giveBack(held, w)
 	w.Cancel = ctx.Done()
 	r := t.router.Load()
 	for i, id := range ids {
 		setOperation(&w.Operations[i], r.Layout, &Op{record: wire.Record{ID: id}}, t.private)
 	}
-	router.Do(r, w, began)
+	router.Do(r, w, host.Clock())
 
 	for i, id := range ids {
 		outcome := &w.Operations[i].Outcome
@@ -234,13 +226,16 @@ func (t directTransport) getAll(ctx context.Context, ids []string) (users []User
 }
 
 func (t directTransport) writeAll(ctx context.Context, ops []Op, results []Result) {
-	pool := t.light
-	if len(ops) > 1 || isLarge(&ops[0]) {
-		pool = t.heavy
+	cost := 0
+	for i := range ops {
+		cost += costOf(&ops[i])
+	}
+	needed := bulkClaim(t.limits, t.limits.batches, cost)
+	if len(ops) == 1 {
+		needed = claimOf(t.limits, t.router.Load().Layout, &ops[0])
 	}
 
-	began := host.Clock()
-	w, err := take(ctx, t.life, pool)
+	held, w, err := take(ctx, t.life, needed, maxQueueWait)
 	if err != nil {
 		failAll(results, err)
 		return
@@ -251,7 +246,7 @@ func (t directTransport) writeAll(ctx context.Context, ops []Op, results []Resul
 	for i := range ops {
 		setOperation(&w.Operations[i], t.router.Load().Layout, &ops[i], t.private)
 	}
-	router.Do(t.router.Load(), w, began)
+	router.Do(t.router.Load(), w, host.Clock())
 
 	for i := range ops {
 		outcome := &w.Operations[i].Outcome
@@ -260,7 +255,7 @@ func (t directTransport) writeAll(ctx context.Context, ops []Op, results []Resul
 			results[i].ETag = userFromRecord(&outcome.Message.Record, api.Include{TagSuffix: outcome.TagSuffix}).ETag
 		}
 	}
-	giveBack(pool, w)
+	giveBack(held, w)
 }
 
 func (directTransport) feed(context.Context, httpapi.FeedQuery) iter.Seq2[httpapi.Batch, error] {

@@ -36,15 +36,14 @@ func (t directTransport) query(ctx context.Context, values url.Values, count boo
 		j := router.NewJob(next, caller)
 		j.Cancel = ctx.Done()
 
-		var held wavePool // the pool that wave is from
+		var held grant
 		var wave *router.Wave
 		for router.Advance(r, &j) {
 			switch j.Step {
 			case router.StepAdmit:
-				if pool := poolFor(&t, j.Cost); pool != held {
+				if needed, wait := queryClaim(t.limits, &j, next); needed != held.claim {
 					giveBack(held, wave)
-					held = pool
-					wave, j.Err = take(ctx, t.life, pool)
+					held, wave, j.Err = take(ctx, t.life, needed, wait)
 				}
 				if j.Err != nil {
 					return Page{}, 0, j.Err
@@ -90,15 +89,18 @@ func (t directTransport) query(ctx context.Context, values url.Values, count boo
 	return Page{}, 0, Error{Class: failureClass(ctx, t.life), Detail: job.Err.Error()}
 }
 
-// poolFor returns the pool that limits a kind of work.
-func poolFor(t *directTransport, cost router.Cost) wavePool {
-	switch cost {
-	case router.CostRead:
-		return t.light
-	case router.CostScan:
-		return t.scans
+// queryClaim returns the claim of a job's next step, and how long it may wait. That wait is part of the job's time.
+func queryClaim(l *limits, j *router.Job, q *api.ListQuery) (_ claim, wait time.Duration) {
+	switch {
+	case j.Cost == router.CostRead:
+		return slotClaim(l, len(l.reserved)-1), maxQueueWait
+	case j.Cost == router.CostScan:
+		return bulkClaim(l, l.scans, 1), time.Duration(j.Deadline - host.Clock())
+	case q.Search.Count:
+		return bulkClaim(l, l.queries, minQueryCost), maxQueueWait
 	}
-	return t.heavy
+
+	return bulkClaim(l, l.queries, max(int(q.Limit), minQueryCost)), maxQueueWait
 }
 
 // awaitQueryRetry pauses a query whose index or constraint is not ready, which the router does not wait for. It reports

@@ -2,56 +2,177 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"tandem/gateway/router"
 )
 
-// wavePool limits the requests in flight, and lets them reuse waves. It has only as many waves as were ever in use at
-// once, so that those of a client with few callers stay in the CPU's cache.
-type wavePool struct {
-	slots chan struct{} // has an element for each request in flight
-	idle  chan *router.Wave
+// The budgets of the requests that are large, of which many at once would delay a node's lease renewals, and take much
+// memory. They count size, because slow disks or nodes keep even a low rate of requests in flight for long.
+const (
+	largeBytes  = 1 << 10                 // a write above this is large
+	largeBudget = 64 << 10 / bytesPerCost // the cost of one shard's large writes
+	batchBudget = 4 * maxPartCost
+
+	readBudget   = 4000 // users; once for pages and counts, which need every shard, and once for GetMany
+	minQueryCost = 64   // even a count makes work for every shard
+
+	maxScans = 2 // as in a gateway
+
+	idleBulkWaves = 4
+)
+
+// budget limits the total cost of some requests in flight.
+type budget struct {
+	used chan struct{} // has an element for each unit
+	turn chan struct{} // held while a request collects its units, so that two never keep each other from the rest
 }
 
-func newPool(size int) wavePool {
-	return wavePool{make(chan struct{}, size), make(chan *router.Wave, size)}
-}
+func newBudget(size int) budget { return budget{make(chan struct{}, size), make(chan struct{}, 1)} }
 
-// take waits for a slot, which the caller must give back, and returns an idle wave or nil. The wait needs no timeout:
-// callers are served in order, and those ahead end within router.ListDeadline.
-func take(ctx, life context.Context, pool wavePool) (*router.Wave, error) {
-	for life.Err() == nil {
-		if ctx.Err() != nil {
-			return nil, Error{Class: ctx.Err()}
-		}
+// spend waits until it has taken a cost from a budget, or ctx ends. It returns how much it has taken.
+func spend(ctx context.Context, b budget, cost int) (spent int) {
+	select {
+	case b.turn <- struct{}{}:
+		defer func() { <-b.turn }()
+	case <-ctx.Done():
+		return 0
+	}
 
+	for ; spent < cost; spent++ {
 		select {
-		case pool.slots <- struct{}{}: // the usual case, which is much cheaper than the select below
-		default:
-			select {
-			case pool.slots <- struct{}{}:
-			case <-ctx.Done():
-				continue
-			case <-life.Done():
-				continue
-			}
-		}
-
-		select {
-		case w := <-pool.idle:
-			return w, nil
-		default:
-			return nil, nil
+		case b.used <- struct{}{}:
+		case <-ctx.Done():
+			return spent
 		}
 	}
 
-	return nil, Error{Class: ErrClosed}
+	return spent
 }
 
-// giveBack frees a slot. The zero pool stands for none.
-func giveBack(pool wavePool, w *router.Wave) {
-	if pool.slots != nil {
-		pool.idle <- w
-		<-pool.slots
+// limits bound a client's requests in flight.
+type limits struct {
+	// A get, a write or a lookup needs a slot. Half of them are set aside by shard, so that the requests of shards that
+	// hang cannot take all. Lookups, whose shards are not known beforehand, have the last element of reserved.
+	shared   chan struct{}
+	reserved []chan struct{}
+
+	large                         []budget // by shard
+	batches, gets, queries, scans budget
+
+	// There are only as many waves as were ever in use at once, so that those of a client with few callers stay in the
+	// CPU's cache.
+	idle, idleBulk chan *router.Wave
+}
+
+func newLimits(slots, shards int) *limits {
+	each := slots / 2 / (shards + 1)
+	l := &limits{shared: make(chan struct{}, slots-each*(shards+1)),
+		batches: newBudget(batchBudget), gets: newBudget(readBudget), queries: newBudget(readBudget),
+		scans: newBudget(maxScans), idle: make(chan *router.Wave, slots), idleBulk: make(chan *router.Wave, idleBulkWaves)}
+	for range shards + 1 {
+		l.reserved = append(l.reserved, make(chan struct{}, each))
+	}
+	for range shards {
+		l.large = append(l.large, newBudget(largeBudget))
+	}
+
+	return l
+}
+
+// claim is what a request needs of the limits: a slot, a part of a budget, or both.
+type claim struct {
+	shared, reserved chan struct{}
+	budget           budget
+	cost             int
+	idle             chan *router.Wave
+}
+
+// slotClaim returns the claim of a small request, given its index in limits.reserved.
+func slotClaim(l *limits, i int) claim {
+	return claim{shared: l.shared, reserved: l.reserved[i], idle: l.idle}
+}
+
+// bulkClaim returns the claim of a request that concerns many users.
+func bulkClaim(l *limits, b budget, cost int) claim {
+	return claim{budget: b, cost: min(cost, cap(b.used)), idle: l.idleBulk}
+}
+
+// grant is what a request has got of its claim. The zero grant stands for none.
+type grant struct {
+	claim
+	slot  chan struct{} // claim.shared or claim.reserved
+	spent int
+}
+
+// take waits until a claim is met, for at most the given time, and returns an idle wave or nil. The caller must give
+// both back. Callers are served in order.
+func take(ctx, life context.Context, c claim, wait time.Duration) (grant, *router.Wave, error) {
+	if life.Err() != nil || ctx.Err() != nil {
+		return grant{}, nil, Error{Class: failureClass(ctx, life)}
+	}
+
+	g := grant{claim: c}
+	if c.cost == 0 {
+		select {
+		case c.shared <- struct{}{}: // the usual case, which is much cheaper than a wait
+			g.slot = c.shared
+		default:
+		}
+	}
+
+	if g.slot == nil {
+		limited, cancel := context.WithTimeout(ctx, wait)
+		defer cancel()
+		defer context.AfterFunc(life, cancel)()
+
+		if c.cost > 0 {
+			g.spent = spend(limited, c.budget, c.cost)
+		}
+		if c.shared != nil {
+			select {
+			case c.shared <- struct{}{}:
+				g.slot = c.shared
+			case c.reserved <- struct{}{}:
+				g.slot = c.reserved
+			case <-limited.Done():
+			}
+		}
+		if limited.Err() != nil {
+			giveBack(g, nil)
+			return grant{}, nil, Error{Class: failureClass(ctx, life), Detail: "not sent: too many requests are in flight"}
+		}
+	}
+
+	select {
+	case w := <-c.idle:
+		return g, w, nil
+	default:
+		return g, nil, nil
+	}
+}
+
+// giveBack frees what a request has taken, and keeps its wave for another.
+func giveBack(g grant, w *router.Wave) {
+	if w != nil {
+		select {
+		case g.idle <- w:
+		default:
+		}
+	}
+	if g.slot != nil {
+		<-g.slot
+	}
+	for range g.spent {
+		<-g.budget.used
+	}
+}
+
+// drain waits for the requests in flight, by taking everything. Scans are left to fail, because they may take long.
+func drain(l *limits) {
+	for _, slots := range append([]chan struct{}{l.shared, l.batches.used, l.gets.used, l.queries.used}, l.reserved...) {
+		for range cap(slots) {
+			slots <- struct{}{}
+		}
 	}
 }
