@@ -60,10 +60,10 @@ x-node: &node
       - bash
       - -c
       - >-
-        [[ -z $$TANDEM_CERTS ]] && { echo READY >&0 && read -rt 1; } <>/dev/tcp/127.0.0.1/7400 &&
+        [[ -z $$TANDEM_CERTS ]] && { echo READY >&0 && read -rt 5; } <>/dev/tcp/127.0.0.1/7400 &&
         [[ $$REPLY == *'"ready":true'* ]] || exec node --health
     interval: 3s
-    timeout: 2s
+    timeout: 10s
     retries: 5
     start_period: 30s
 
@@ -89,7 +89,7 @@ x-aggregator: &aggregator
   healthcheck:
     test: ["CMD", "gateway", "aggregator", "--health"]
     interval: 3s
-    timeout: 3s
+    timeout: 10s
     retries: 5
     start_period: 30s
 
@@ -126,7 +126,7 @@ services:
     healthcheck:
       test: ["CMD", "gateway", "--health"]
       interval: 3s
-      timeout: 2s
+      timeout: 10s
       retries: 5
       start_period: 30s
 

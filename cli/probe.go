@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 
+	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/wire/proc"
@@ -27,7 +27,7 @@ func Probe(listen string, secure bool) (api.Readiness, error) {
 
 	// Use no proxy. Skip verification, because the certificate does not name the local address.
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
-	direct := http.Client{Timeout: 2 * time.Second, Transport: transport}
+	direct := http.Client{Timeout: command.RequestTimeout, Transport: transport}
 	response, err := direct.Get(scheme + "://" + address + "/readyz")
 	if err != nil {
 		return api.Readiness{}, err

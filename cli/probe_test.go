@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"tandem/gateway/gatewaytest/ports"
 )
@@ -39,6 +40,34 @@ func TestProbeUsesListenAddress(t *testing.T) {
 			t.Error("a wildcard is not requests at 127.0.0.1")
 		}
 		server.Close()
+	}
+}
+
+func TestProbeWaitsForASlowGateway(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		time.Sleep(2100 * time.Millisecond)
+		fmt.Fprint(w, `{"ready":true,"nodes":{"db-0":{}}}`)
+	}))
+	defer server.Close()
+
+	if _, err := Probe(server.Listener.Addr().String(), false); err != nil {
+		t.Error(err)
+	}
+}
+
+// A gateway waits 5 s for its nodes, and only its response says what is wrong.
+func TestStatusOutlastsTheGatewaysTimeout(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		time.Sleep(5100 * time.Millisecond)
+		fmt.Fprint(w, `{"health":"well"}`)
+	}))
+	defer server.Close()
+
+	var log bytes.Buffer
+	if code := runCommand("status", []string{"--gateway", server.URL, "--output", "json"}, nil, io.Discard, &log); code != 0 {
+		t.Errorf("exit code %d: %s", code, log.String())
 	}
 }
 

@@ -33,7 +33,6 @@ var healthLabels = map[string]string{api.HealthOK: "HEALTHY", api.HealthDegraded
 
 const (
 	watchInterval   = time.Second
-	statusTimeout   = 5 * time.Second
 	maxChangesShown = 5
 )
 
@@ -48,7 +47,7 @@ func (statusFlags) Help() string {
 
 // Run runs "tandem status".
 func (flags statusFlags) Run(std command.Streams) error {
-	gateway, err := newClient(flags.Flags, statusTimeout)
+	gateway, err := newClient(flags.Flags, command.RequestTimeout)
 	if err != nil {
 		return err
 	}

@@ -137,6 +137,13 @@ func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
 		t.Errorf("the readiness probe %v does not wait for repairs", probe)
 	}
 
+	for _, probe := range []*corev1.Probe{node.Containers[0].ReadinessProbe, node.Containers[0].LivenessProbe,
+		gateway.Containers[0].LivenessProbe} {
+		if probe.TimeoutSeconds < 10 {
+			t.Errorf("a pod that is only slow would be killed, or hold up a rollout, by the probe %v", probe)
+		}
+	}
+
 	if delay := node.Containers[0].ReadinessProbe.InitialDelaySeconds; delay <= 30 {
 		t.Errorf("a node is ready after %d s, while a gateway's DNS cache may still have its old address", delay)
 	}

@@ -126,7 +126,7 @@ func AwaitNode(ctx context.Context, p Process, addr string) error {
 // AwaitGateway waits until a gateway's health check succeeds.
 func AwaitGateway(ctx context.Context, p Process, addr string) error {
 	// Unlike the default transport, this client's transport ignores proxies set in the environment.
-	prober := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
+	prober := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: queryTimeout}
 
 	last := "no response yet"
 	for deadline := time.Now().Add(StartLimit); time.Now().Before(deadline); time.Sleep(PollInterval) {

@@ -104,11 +104,12 @@ spec:
               command: [node, --caught-up]
             initialDelaySeconds: 35 # a gateway's DNS cache may keep the pod's old address for 30 s
             periodSeconds: 5
-            timeoutSeconds: 3
+            timeoutSeconds: 10 # a node that is only slow must not hold them up
           livenessProbe: # checks only the port: a node must not be killed for being unready
             tcpSocket:
               port: frames
             periodSeconds: 10
+            timeoutSeconds: 10
             failureThreshold: 6
           resources:
             requests:
@@ -220,6 +221,7 @@ spec:
               path: /livez
               port: http
             periodSeconds: 10
+            timeoutSeconds: 10
             failureThreshold: 6
           resources:
             requests:

@@ -133,7 +133,8 @@ func serve(listener net.Listener, routes http.Handler) *http.Server {
 	return server
 }
 
-const probeTimeout = 2 * time.Second
+// probeTimeout is generous, because a slow process is not unhealthy. Whoever runs the check can end it sooner.
+const probeTimeout = 10 * time.Second
 
 // Probe returns the readiness of the local aggregator that runs with the given settings.
 func Probe(s Settings) (readiness api.AggregatorReadiness, err error) {

@@ -15,6 +15,10 @@ import (
 	"tandem/wire/proc"
 )
 
+// queryTimeout is generous, because a slow node that counts as unready holds up rollouts. Whoever runs the check can
+// end it sooner.
+const queryTimeout = 10 * time.Second
+
 // RunHealthCheck runs "node --health" or "node --caught-up". It writes what is wrong to out and returns the exit code.
 func RunHealthCheck(c config.Config, out io.Writer) int {
 	response, err := QueryReadiness(c)
@@ -65,7 +69,7 @@ func query(c config.Config, line string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	raw, err := net.DialTimeout("tcp", address, time.Second)
+	raw, err := net.DialTimeout("tcp", address, queryTimeout)
 	if err != nil {
 		return "", err
 	}
@@ -79,7 +83,7 @@ func query(c config.Config, line string) (string, error) {
 		return "", err
 	}
 
-	_ = raw.SetDeadline(time.Now().Add(time.Second))
+	_ = raw.SetDeadline(time.Now().Add(queryTimeout))
 	if _, err = fmt.Fprintln(raw, line); err != nil {
 		return "", err
 	}
