@@ -20,7 +20,7 @@ func TestALeaseThatHasExpiredStillFencesEarlierViews(t *testing.T) {
 	}{
 		"a current lease":                   {true, replica.State{LeaseUntil: now + 1}, true},
 		"an expired lease":                  {true, replica.State{LeaseUntil: now - 1}, true},
-		"a lease that is only expected":     {true, replica.State{CompleteSince: now, Patience: now}, false},
+		"no lease yet":                      {true, replica.State{CompleteSince: now}, false},
 		"a restarted leader":                {true, replica.State{LeaseUntil: now - 1, Restarted: true}, false},
 		"an expired lease of the witness":   {false, replica.State{Witness: witness(now - 1)}, true},
 		"no lease of the witness":           {false, replica.State{Witness: witness(0), LeaseUntil: now - 1}, false},
