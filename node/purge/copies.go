@@ -10,6 +10,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/wire/host"
 )
 
 const (
@@ -94,6 +95,7 @@ func awaitLearners(handles *bus.Replicas) {
 // previously acknowledged writes, including the deletes. Corrupt replicas are skipped, because purgeShard reports them.
 func awaitCurrent(handles *bus.Replicas) error {
 	current := map[int]bool{}
+	began := host.Clock()
 
 	for deadline := time.Now().Add(syncTimeout); ; time.Sleep(pollInterval) {
 		var behind []int
@@ -102,7 +104,8 @@ func awaitCurrent(handles *bus.Replicas) error {
 		for _, info := range bus.InspectReplicas(handles) {
 			r := &info.State
 			why := replica.NotServing(r, info.Now)
-			current[r.Shard] = current[r.Shard] || why == "" || r.Damage.Reason != "" || !holdsData(r)
+			served := why == "" || replica.NotServing(r, began) == "" // leases may all arrive expired (rule R107)
+			current[r.Shard] = current[r.Shard] || served || r.Damage.Reason != "" || !holdsData(r)
 			if current[r.Shard] {
 				continue
 			}
