@@ -1,0 +1,17 @@
+package replica
+
+import (
+	"testing"
+
+	"tandem/shard/lag"
+)
+
+func TestAMoveOnSlowDisksIsNotCalledStalled(t *testing.T) {
+	for sync, want := range map[int64]bool{0: true, second: false} {
+		r := State{Learner: &Learner{Name: "db-3"}, Lag: lag.Lag{Sync: sync}}
+
+		if got := LearnerDelay(&r, delayedAfter+second); got != "" != want {
+			t.Errorf("a lag of %d s: got the cause %q, want one: %t", sync/second, got, want)
+		}
+	}
+}
