@@ -140,7 +140,7 @@ func underText(r chaosReport) string {
 	}
 
 	text := fmt.Sprintf("under       %s: %d requests succeeded after more than %v, and %d views put a shard on one "+
-		"disk; %d and %d more were exempt\n", u.Condition, u.Late, r.Budget, len(u.Alone), u.ExemptLate, u.ExemptAlone)
+		"disk; exempt: %d more requests and %d more views\n", u.Condition, u.Late, r.Budget, len(u.Alone), u.ExemptLate, u.ExemptAlone)
 	for _, view := range u.Alone[:min(len(u.Alone), 5)] {
 		text += "            " + view + "\n"
 	}
