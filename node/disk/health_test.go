@@ -19,7 +19,7 @@ func monitoredWiring(t *testing.T) (*bus.Wiring, <-chan shard.DiskState) {
 	w.Config.SlowDisk = 10 * time.Millisecond
 	w.DiskHealth = make(chan bus.DiskReport, 64)
 	w.Views = &bus.ViewService{Unhealthy: make(chan string, 1)}
-	w.Leases = &bus.LeaseLoop{Disk: make(chan shard.DiskState, 1)}
+	w.Leases = bus.NewLeaseLoop()
 
 	go RunHealth(&w.Node, &w.Storage, &w.Peers)
 	return w, w.Leases.Disk
