@@ -95,7 +95,7 @@ func queryClaim(l *limits, j *router.Job, q *api.ListQuery) (_ claim, wait time.
 	case j.Cost == router.CostRead:
 		return slotClaim(l, len(l.reserved)-1), maxQueueWait
 	case j.Cost == router.CostScan:
-		return bulkClaim(l, l.scans, 1), time.Duration(j.Deadline - host.Clock())
+		return claim{budget: l.scans, cost: 1, idle: l.idleScans}, time.Duration(j.Deadline - host.Clock())
 	case q.Search.Count:
 		return bulkClaim(l, l.queries, minQueryCost), maxQueueWait
 	}

@@ -62,14 +62,15 @@ type limits struct {
 
 	// There are only as many waves as were ever in use at once, so that those of a client with few callers stay in the
 	// CPU's cache.
-	idle, idleBulk chan *router.Wave
+	idle, idleBulk, idleScans chan *router.Wave
 }
 
 func newLimits(slots, shards int) *limits {
 	each := slots / 2 / (shards + 1)
 	l := &limits{shared: make(chan struct{}, slots-each*(shards+1)),
 		batches: newBudget(batchBudget), gets: newBudget(readBudget), queries: newBudget(readBudget),
-		scans: newBudget(maxScans), idle: make(chan *router.Wave, slots), idleBulk: make(chan *router.Wave, idleBulkWaves)}
+		scans: newBudget(maxScans), idle: make(chan *router.Wave, slots), idleBulk: make(chan *router.Wave, idleBulkWaves),
+		idleScans: make(chan *router.Wave, maxScans)}
 	for range shards + 1 {
 		l.reserved = append(l.reserved, make(chan struct{}, each))
 	}

@@ -25,7 +25,7 @@ func (s sourceCounter) RoundTrip(r *http.Request) (*http.Response, error) {
 // hasScanned reports whether a direct client has ever taken a slot for a scan. It shows its sources in no other way.
 func hasScanned(direct *client.Client) bool {
 	transport := reflect.ValueOf(direct).Elem().FieldByName("transport").Elem()
-	return transport.FieldByName("scans").FieldByName("idle").Len() > 0
+	return transport.FieldByName("limits").Elem().FieldByName("idleScans").Len() > 0
 }
 
 func TestBothTransportsUseFieldIndexes(t *testing.T) {
