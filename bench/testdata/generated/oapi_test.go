@@ -40,5 +40,5 @@ func TestOapiCodegen(t *testing.T) {
 
 	equal(t, must(c.DeleteUserWithResponse(ctx, id, nil)).StatusCode(), 204)
 	equal(t, must(c.GetUserWithResponse(ctx, id, nil)).ApplicationproblemJSON404.Code, "user_not_found")
-	equal(t, len(must(c.ListNodesWithResponse(ctx)).JSON200.Nodes), 3)
+	equal(t, len(must(c.ListNodesWithResponse(ctx, nil)).JSON200.Nodes), 3)
 }

@@ -73,7 +73,7 @@ func TestOgenAdministration(t *testing.T) {
 	as[*ogen.ReadyOK](c.Ready(ctx, ogen.ReadyParams{Verbose: ogen.NewOptString("")}))
 	as[*ogen.MetricsOK](c.Metrics(ctx, ogen.MetricsParams{}))
 	equal(t, len(*as[*ogen.StatusOK](c.Status(ctx))) > 0, true)
-	equal(t, len(as[*ogen.ClusterNodes](c.ListNodes(ctx)).Nodes), 3)
+	equal(t, len(as[*ogen.ClusterNodes](c.ListNodes(ctx, ogen.ListNodesParams{})).Nodes), 3)
 	equal(t, as[*ogen.ChangeNodesConflict](c.ChangeNodes(ctx, &ogen.NodeChange{Action: "cancel"})).Code, "change_refused")
 	as[*ogen.IndexChange](c.CreateIndex(ctx, ogen.CreateIndexParams{Name: "group", DryRun: ogen.NewOptBool(true)}))
 	as[*ogen.ClusterIndexes](c.ListIndexes(ctx))
