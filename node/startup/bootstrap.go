@@ -106,7 +106,7 @@ func awaitBootstrap(wiring *bus.Wiring, log store.Log, founder bool, handshakes 
 // pollPeer dials a peer repeatedly and forwards its handshakes, until done is closed.
 func pollPeer(node *bus.Node, peers *bus.Peers, other int, handshakes chan<- peerHandshake, done <-chan struct{}) {
 	mine := func() shard.Greeting { return bus.Handshake(node) }
-	timeout := links.IdleTimeout(node.Config) + time.Duration(lag.MaxDelay) // no request waits for this, and no lag is known
+	timeout := links.IdleTimeout(node.Config) + time.Duration(lag.MaxDelay) // no lag is known yet
 	for {
 		route := peer.RouteTo(peers.Book, shard.Slot{Name: node.Members[other].Name})
 		c := peer.Dial(route.Names, timeout, mine, route.Name, node.Certs)

@@ -19,7 +19,7 @@ func TestOnlyARepeatedDelayCounts(t *testing.T) {
 		now := c.began + 310*ms
 		d := NoteDelay(NoteDelay(Delays{}, 300*ms, 0, 300*ms), 310*ms, c.began, now)
 
-		if got := ForMessage(d.Repeated, now); got > 600*ms != c.want {
+		if got := ForMessage(Of(d.Repeated, now)); got > 600*ms != c.want {
 			t.Errorf("%s: got a lag of %d ms, want one that covers two such delays: %t", name, got/ms, c.want)
 		}
 	}

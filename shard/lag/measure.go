@@ -41,8 +41,8 @@ func NoteDelay(d Delays, delay, began, now int64) Delays {
 	return d
 }
 
-// ForMessage returns the time to allow for a message, given a peak of Delays.
-func ForMessage(p Peak, now int64) int64 { return delaysPerMessage * Of(p, now) }
+// ForMessage returns the time to allow for a message, given how late the recent ones were.
+func ForMessage(delay int64) int64 { return delaysPerMessage * delay }
 
 // NoteSync returns the peak of a disk's syncs after one has finished. So a disk that hangs is no reason to wait longer.
 func NoteSync(p Peak, took, now int64) Peak {
