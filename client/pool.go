@@ -1,8 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"tandem/gateway/router"
 )
@@ -24,31 +27,11 @@ const (
 
 // budget limits the total cost of some requests in flight.
 type budget struct {
-	used chan struct{} // has an element for each unit
-	turn chan struct{} // held while a request collects its units, so that two never keep each other from the rest
+	free *semaphore.Weighted
+	size int
 }
 
-func newBudget(size int) budget { return budget{make(chan struct{}, size), make(chan struct{}, 1)} }
-
-// spend waits until it has taken a cost from a budget, or ctx ends. It returns how much it has taken.
-func spend(ctx context.Context, b budget, cost int) (spent int) {
-	select {
-	case b.turn <- struct{}{}:
-		defer func() { <-b.turn }()
-	case <-ctx.Done():
-		return 0
-	}
-
-	for ; spent < cost; spent++ {
-		select {
-		case b.used <- struct{}{}:
-		case <-ctx.Done():
-			return spent
-		}
-	}
-
-	return spent
-}
+func newBudget(size int) budget { return budget{semaphore.NewWeighted(int64(size)), size} }
 
 // limits bound a client's requests in flight.
 type limits struct {
@@ -96,7 +79,7 @@ func slotClaim(l *limits, i int) claim {
 
 // bulkClaim returns the claim of a request that concerns many users.
 func bulkClaim(l *limits, b budget, cost int) claim {
-	return claim{budget: b, cost: min(cost, cap(b.used)), idle: l.idleBulk}
+	return claim{budget: b, cost: min(cost, b.size), idle: l.idleBulk}
 }
 
 // grant is what a request has got of its claim. The zero grant stands for none.
@@ -109,8 +92,11 @@ type grant struct {
 // take waits until a claim is met, for at most the given time, and returns an idle wave or nil. The caller must give
 // both back. Callers are served in order.
 func take(ctx, life context.Context, c claim, wait time.Duration) (grant, *router.Wave, error) {
-	if life.Err() != nil || ctx.Err() != nil {
-		return grant{}, nil, Error{Class: failureClass(ctx, life)}
+	if life.Err() != nil {
+		return grant{}, nil, Error{Class: ErrClosed}
+	}
+	if ctx.Err() != nil {
+		return grant{}, nil, Error{Class: ctx.Err()}
 	}
 
 	g := grant{claim: c}
@@ -127,8 +113,8 @@ func take(ctx, life context.Context, c claim, wait time.Duration) (grant, *route
 		defer cancel()
 		defer context.AfterFunc(life, cancel)()
 
-		if c.cost > 0 {
-			g.spent = spend(limited, c.budget, c.cost)
+		if c.cost > 0 && c.budget.free.Acquire(limited, int64(c.cost)) == nil {
+			g.spent = c.cost
 		}
 		if c.shared != nil {
 			select {
@@ -140,8 +126,17 @@ func take(ctx, life context.Context, c claim, wait time.Duration) (grant, *route
 			}
 		}
 		if limited.Err() != nil {
-			giveBack(g, nil)
-			return grant{}, nil, Error{Class: failureClass(ctx, life), Detail: "not sent: too many requests are in flight"}
+			if g.slot != nil {
+				<-g.slot
+			}
+			if g.spent > 0 {
+				c.budget.free.Release(int64(g.spent))
+			}
+			class := cmp.Or(ctx.Err(), ErrUnavailable)
+			if life.Err() != nil {
+				class = ErrClosed
+			}
+			return grant{}, nil, Error{Class: class, Detail: "not sent: too many requests are in flight"}
 		}
 	}
 
@@ -164,14 +159,17 @@ func giveBack(g grant, w *router.Wave) {
 	if g.slot != nil {
 		<-g.slot
 	}
-	for range g.spent {
-		<-g.budget.used
+	if g.spent > 0 {
+		g.budget.free.Release(int64(g.spent))
 	}
 }
 
 // drain waits for the requests in flight, by taking everything. Scans are left to fail, because they may take long.
 func drain(l *limits) {
-	for _, slots := range append([]chan struct{}{l.shared, l.batches.used, l.gets.used, l.queries.used}, l.reserved...) {
+	for _, b := range []budget{l.batches, l.gets, l.queries} {
+		_ = b.free.Acquire(context.Background(), int64(b.size)) // fails only if the context ends
+	}
+	for _, slots := range append([]chan struct{}{l.shared}, l.reserved...) {
 		for range cap(slots) {
 			slots <- struct{}{}
 		}
