@@ -110,7 +110,8 @@ func (flags Command) Run(ctx context.Context) error {
 		trials = fault.ShortenTrials(trials, c.Budget)
 	}
 	if c.Under != "" {
-		if trials, err = fault.PlanUnder(trials); err != nil {
+		trials, err = fault.PlanUnder(trials)
+		if err != nil {
 			return err
 		}
 	}

@@ -59,8 +59,8 @@ func checkUnder(c Command) error {
 
 	switch {
 	case !known:
-		return fmt.Errorf("%w: --under: expected one of %s, found %q", rig.ErrSettings,
-			strings.Join(slices.Sorted(maps.Keys(conditions)), ", "), c.Under)
+		names := slices.Sorted(maps.Keys(conditions))
+		return fmt.Errorf("%w: --under: expected one of %s, found %q", rig.ErrSettings, strings.Join(names, ", "), c.Under)
 	case err == nil && aloneAfter == 0:
 		return fmt.Errorf("%w: --under needs witnesses, which --alone-after 0 turns off", rig.ErrSettings)
 	case c.Brief:

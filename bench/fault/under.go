@@ -2,7 +2,6 @@ package fault
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tandem/bench/cluster"
-	"tandem/bench/load"
 	"tandem/bench/rig"
 	"tandem/cli/dev"
 	"tandem/wire/textapi"
@@ -88,27 +86,32 @@ type Sighting struct {
 	View cluster.View
 }
 
-// Under returns a script that runs another while the named nodes are under a condition. It leaves its sightings in
-// alone, in no order, and a view may appear once for each node.
-func Under(c cluster.Condition, at cluster.Site, names []string, script load.Script, alone *[]Sighting) load.Script {
-	return func(ctx context.Context, begin, from time.Time, events chan<- load.Event) error {
-		during, stop := context.WithCancel(ctx)
-		var condition errgroup.Group
-		condition.Go(func() error { return cluster.Impose(during, at, names, c) })
+// Under keeps the named nodes under a condition during a script's trials. The zero value does nothing.
+type Under struct {
+	Condition cluster.Condition
+	Names     []string
+	Alone     *[]Sighting // gets the sightings, in no order; a view may appear once for each node
+}
 
-		// Each node has a watcher of its own, because a query of a paused node blocks.
-		seen := make([][]Sighting, len(at.Plan.Addrs))
-		var watchers sync.WaitGroup
-		for i, addr := range at.Plan.Addrs {
-			watchers.Go(func() { seen[i] = watchViews(during, addr, begin) })
-		}
+// beginUnder imposes a condition, and watches the views, until end is called.
+func beginUnder(ctx context.Context, u Under, at cluster.Site, begin time.Time) (end func() error) {
+	during, stop := context.WithCancel(ctx)
+	var condition errgroup.Group
+	condition.Go(func() error { return cluster.Impose(during, at, u.Names, u.Condition) })
 
-		err := script(ctx, begin, from, events)
+	// Each node has a watcher of its own, because a query of a paused node blocks.
+	seen := make([][]Sighting, len(at.Plan.Addrs))
+	var watchers sync.WaitGroup
+	for i, addr := range at.Plan.Addrs {
+		watchers.Go(func() { seen[i] = watchViews(during, addr, begin) })
+	}
+
+	return func() error {
 		stop()
 		watchers.Wait()
-		*alone = slices.Concat(seen...)
+		*u.Alone = slices.Concat(seen...)
 
-		return errors.Join(err, condition.Wait())
+		return condition.Wait()
 	}
 }
 
