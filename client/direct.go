@@ -109,7 +109,7 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 	}
 
 	t := directTransport{certs: source, life: life,
-		limits: newLimits(cmp.Or(o.MaxInFlight, defaultMaxInFlight), layout.Shards),
+		limits: newLimits(life, cmp.Or(o.MaxInFlight, defaultMaxInFlight), layout.Shards),
 		router: new(atomic.Pointer[router.Router]), background: new(sync.WaitGroup)}
 	gate := router.Gate{
 		IsBusy:     func() bool { return len(t.limits.shared) >= router.BusyFrom },

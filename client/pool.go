@@ -5,8 +5,6 @@ import (
 	"context"
 	"time"
 
-	"golang.org/x/sync/semaphore"
-
 	"tandem/gateway/router"
 )
 
@@ -27,11 +25,43 @@ const (
 
 // budget limits the total cost of some requests in flight.
 type budget struct {
-	free *semaphore.Weighted
-	size int
+	used chan struct{} // has an element for each unit
+	asks chan ask
 }
 
-func newBudget(size int) budget { return budget{semaphore.NewWeighted(int64(size)), size} }
+// ask requests a cost from a budget. spent gets how much of it was taken, which is less only if ctx has ended.
+type ask struct {
+	ctx   context.Context
+	cost  int
+	spent chan<- int
+}
+
+func newBudget(life context.Context, size int) budget {
+	b := budget{make(chan struct{}, size), make(chan ask)}
+	go runBudget(life, b)
+
+	return b
+}
+
+// runBudget collects the units for one request after another, so that two never keep each other from the rest.
+func runBudget(life context.Context, b budget) {
+	for {
+		select {
+		case a := <-b.asks:
+			spent := 0
+			for spent < a.cost && a.ctx.Err() == nil {
+				select {
+				case b.used <- struct{}{}:
+					spent++
+				case <-a.ctx.Done():
+				}
+			}
+			a.spent <- spent
+		case <-life.Done():
+			return
+		}
+	}
+}
 
 // limits bound a client's requests in flight.
 type limits struct {
@@ -48,17 +78,18 @@ type limits struct {
 	idle, idleBulk, idleScans chan *router.Wave
 }
 
-func newLimits(slots, shards int) *limits {
+func newLimits(life context.Context, slots, shards int) *limits {
 	each := slots / 2 / (shards + 1)
 	l := &limits{shared: make(chan struct{}, slots-each*(shards+1)),
-		batches: newBudget(batchBudget), gets: newBudget(readBudget), queries: newBudget(readBudget),
-		scans: newBudget(maxScans), idle: make(chan *router.Wave, slots), idleBulk: make(chan *router.Wave, idleBulkWaves),
+		batches: newBudget(life, batchBudget), scans: newBudget(life, maxScans),
+		gets: newBudget(life, readBudget), queries: newBudget(life, readBudget),
+		idle: make(chan *router.Wave, slots), idleBulk: make(chan *router.Wave, idleBulkWaves),
 		idleScans: make(chan *router.Wave, maxScans)}
 	for range shards + 1 {
 		l.reserved = append(l.reserved, make(chan struct{}, each))
 	}
 	for range shards {
-		l.large = append(l.large, newBudget(largeBudget))
+		l.large = append(l.large, newBudget(life, largeBudget))
 	}
 
 	return l
@@ -79,7 +110,7 @@ func slotClaim(l *limits, i int) claim {
 
 // bulkClaim returns the claim of a request that concerns many users.
 func bulkClaim(l *limits, b budget, cost int) claim {
-	return claim{budget: b, cost: min(cost, b.size), idle: l.idleBulk}
+	return claim{budget: b, cost: min(cost, cap(b.used)), idle: l.idleBulk}
 }
 
 // grant is what a request has got of its claim. The zero grant stands for none.
@@ -113,8 +144,13 @@ func take(ctx, life context.Context, c claim, wait time.Duration) (grant, *route
 		defer cancel()
 		defer context.AfterFunc(life, cancel)()
 
-		if c.cost > 0 && c.budget.free.Acquire(limited, int64(c.cost)) == nil {
-			g.spent = c.cost
+		if c.cost > 0 {
+			spent := make(chan int, 1)
+			select {
+			case c.budget.asks <- ask{limited, c.cost, spent}:
+				g.spent = <-spent
+			case <-limited.Done():
+			}
 		}
 		if c.shared != nil {
 			select {
@@ -126,12 +162,7 @@ func take(ctx, life context.Context, c claim, wait time.Duration) (grant, *route
 			}
 		}
 		if limited.Err() != nil {
-			if g.slot != nil {
-				<-g.slot
-			}
-			if g.spent > 0 {
-				c.budget.free.Release(int64(g.spent))
-			}
+			giveBack(grant{claim: claim{budget: c.budget}, slot: g.slot, spent: g.spent}, nil)
 			class := cmp.Or(ctx.Err(), ErrUnavailable)
 			if life.Err() != nil {
 				class = ErrClosed
@@ -150,26 +181,21 @@ func take(ctx, life context.Context, c claim, wait time.Duration) (grant, *route
 
 // giveBack frees what a request has taken, and keeps its wave for another.
 func giveBack(g grant, w *router.Wave) {
-	if w != nil {
-		select {
-		case g.idle <- w:
-		default:
-		}
+	select {
+	case g.idle <- w:
+	default:
 	}
 	if g.slot != nil {
 		<-g.slot
 	}
-	if g.spent > 0 {
-		g.budget.free.Release(int64(g.spent))
+	for range g.spent {
+		<-g.budget.used
 	}
 }
 
 // drain waits for the requests in flight, by taking everything. Scans are left to fail, because they may take long.
 func drain(l *limits) {
-	for _, b := range []budget{l.batches, l.gets, l.queries} {
-		_ = b.free.Acquire(context.Background(), int64(b.size)) // fails only if the context ends
-	}
-	for _, slots := range append([]chan struct{}{l.shared}, l.reserved...) {
+	for _, slots := range append([]chan struct{}{l.shared, l.batches.used, l.gets.used, l.queries.used}, l.reserved...) {
 		for range cap(slots) {
 			slots <- struct{}{}
 		}

@@ -17,7 +17,7 @@ import (
 )
 
 func TestOneCallerReusesOneWave(t *testing.T) {
-	l, waves := newLimits(4, 1), map[*router.Wave]bool{}
+	l, waves := newLimits(t.Context(), 4, 1), map[*router.Wave]bool{}
 	for range 10 {
 		held, w, err := take(t.Context(), t.Context(), slotClaim(l, 0), time.Hour)
 		if err != nil {
@@ -54,7 +54,7 @@ var testLayout = shard.Layout{Nodes: 3, Shards: defaultShards}
 
 func TestLargeRequestsAreLimitedByTheirSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLimits(defaultMaxInFlight, defaultShards)
+		l := newLimits(t.Context(), defaultMaxInFlight, defaultShards)
 		page := func(users uint64) claim {
 			c, _ := queryClaim(l, &router.Job{Cost: router.CostPage}, &api.ListQuery{Limit: users})
 			return c
@@ -83,7 +83,7 @@ func TestLargeRequestsAreLimitedByTheirSize(t *testing.T) {
 
 func TestShardsThatHangLeaveRoomForTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLimits(defaultMaxInFlight, defaultShards)
+		l := newLimits(t.Context(), defaultMaxInFlight, defaultShards)
 		total, hangs := 0, map[int]bool{}
 		for n := 0; len(hangs) < defaultShards; n++ {
 			id := fmt.Sprint("u", n)
@@ -108,7 +108,7 @@ func TestShardsThatHangLeaveRoomForTheOthers(t *testing.T) {
 
 func TestClosingEndsAWaitForRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := slotClaim(newLimits(1, 1), 0)
+		c := slotClaim(newLimits(t.Context(), 1, 1), 0)
 		takeAll(t, c)
 
 		life, end := context.WithTimeout(t.Context(), time.Second)
@@ -132,7 +132,7 @@ func TestTheDeadlineBeginsAfterTheWaitForRoom(t *testing.T) {
 	hasty.Config.Deadline, hasty.Config.Patience = deadline, 0
 	direct.router.Store(&hasty)
 
-	direct.limits = newLimits(1, store.Layout.Shards)
+	direct.limits = newLimits(t.Context(), 1, store.Layout.Shards)
 	direct.limits.shared <- struct{}{}
 	freed := make(chan time.Time, 1)
 	time.AfterFunc(deadline, func() {
