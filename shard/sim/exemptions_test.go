@@ -78,6 +78,9 @@ func limitOf(e exemption, o options) float64 {
 	if e == acceptedLoss && o.has(lastCopy) { // nearly every script ends in one
 		return 100
 	}
+	if e == acceptedLoss && o.has(withSlowness) { // a repair takes longer, so the next fault more often meets it
+		return 40
+	}
 	if o.has(noWitness | protocol6 | previous | static) {
 		return maxShare[e].other
 	}
