@@ -148,8 +148,8 @@ func ParseList(text string) (List, error) {
 
 // TermField returns the field of an index as a search.Term spells it.
 func TermField(name string) string {
-	if key, isAttribute := strings.CutPrefix(name, shard.AttributePrefix); isAttribute {
-		return `"` + key + `"` // CheckName allows no key that needs escapes
+	if path, isAttribute := strings.CutPrefix(name, shard.AttributePrefix); isAttribute {
+		return search.Path("", strings.Split(path, ".")...)
 	}
 
 	return name

@@ -11,6 +11,7 @@ type Progress [Slots]int16
 type Built struct {
 	Progress Progress
 	Fields   Fields
+	Sparse   Set // the indexes that have no record for a user whose field is missing or null
 }
 
 // Special elements of Progress.
