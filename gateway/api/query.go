@@ -30,6 +30,8 @@ type ListQuery struct {
 	IsGeneral bool // it has an Expression
 	Position  int  // the character, from 1, at which the parameter filter is invalid; 0 if it is not
 
+	ForbidsScan bool // it fails if only a scan can serve it
+
 	Warning    FieldError    // for WarningHeader; there is none if Detail is empty
 	strict     bool          // a warning is an error
 	nearMisses []search.Term // select the users that the filter was probably meant to exclude

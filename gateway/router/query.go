@@ -28,9 +28,10 @@ type Caller struct {
 	NoLookup    bool          // do not use unique constraints
 }
 
-// Result is the result of a query. After an error, only Timing and Phases are meaningful.
+// Result is the result of a query. After an error, only Scan, Timing and Phases are meaningful.
 type Result struct {
 	Source Source
+	Scan   api.ScanReason // set by ExplainScan
 	Users  []wire.Record
 	Next   string // the cursor of the next page; "" on the last one
 	Total  uint64 // of all pages; unknown for the page of a search
@@ -77,6 +78,7 @@ type Job struct {
 	unsuitableFields []string // likewise, the fields of field indexes
 	excluded         Exclusions
 	failure          error // why the latest read of users failed
+	indexFailure     error // why the nodes' indexes did not serve: ErrBackfilling, ErrTooMany, errUnranked or another
 	scan             scan
 }
 
@@ -92,6 +94,10 @@ var (
 	ErrLargeFilter = fmt.Errorf("expected at most %d KiB with each key counted once for each of its values; compare "+
 		"a long key with fewer values", maxSelectionBytes>>10)
 
+	// ErrScanRefused means that only a scan could serve a query that forbids one. ExplainScan says why.
+	ErrScanRefused = errors.New("the query needs a scan, which it forbids")
+
+	errUnranked   = errors.New("an ordered list has reached the users without a value")
 	errUnsuitable = errors.New("another source must serve the query")
 	errRetry      = errors.New("another replica may succeed")
 	errLargePage  = errors.New("the lookup has too many matches to go on without CostPage")
@@ -163,6 +169,9 @@ func Advance(router *Router, j *Job) bool {
 			fields := indexedFields(j, router.Views.Load().Indexed)
 			j.plan = withFieldIndex(j.plan, search.ChooseIndex(&j.plan.rest, fields))
 		}
+		if j.query.ForbidsScan && j.plan.source == FromScan && j.plan.refusal == nil {
+			j.plan = plan{source: FromScan, refusal: ErrScanRefused, rest: j.plan.rest} // ExplainScan reads rest
+		}
 		startAttempt(router.Layout, j)
 		j.excluded.isLate = isLate(j, host.Clock())
 	default:
@@ -211,6 +220,9 @@ func prepareRetry(router *Router, j *Job) bool {
 	isLookup := j.plan.source == FromUnique
 	lacksIndex := j.plan.source == FromIndex && (IsFinal(j.Err) || errors.Is(j.Err, ErrBackfilling))
 	changed := j.revision != router.Views.Load().Constraints.Revision
+	if lacksIndex {
+		j.indexFailure = j.Err
+	}
 
 	switch {
 	case j.Err == errUnsuitable && isLookup && changed:
