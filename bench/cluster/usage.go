@@ -6,10 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"tandem/cli/dev"
 )
@@ -30,19 +31,15 @@ func DiskUsage(dirs ...string) (bytes uint64, err error) {
 	return bytes, err
 }
 
-// clockTick is the unit of the times in /proc, which Linux fixes at 1/USER_HZ.
-const clockTick = 10 * time.Millisecond
-
 // CPUTime adds up the CPU time that the running processes of the cluster in a directory have used.
 func CPUTime(dir string) (total time.Duration) {
 	for _, child := range dev.Running(dir) {
-		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", child.PID))
+		// This is what clock_getcpuclockid(3) returns. The times in /proc count 10 ms, which is as long as many queries.
+		clock := int32(^child.PID<<3 | 2)
 
-		// utime and stime are the 12th and 13th field after the name, which may contain spaces; see proc(5).
-		fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
-		for i := 11; i <= 12 && i < len(fields); i++ {
-			ticks, _ := strconv.ParseInt(fields[i], 10, 64)
-			total += time.Duration(ticks) * clockTick
+		var used unix.Timespec
+		if unix.ClockGettime(clock, &used) == nil { // or else the process has just exited
+			total += time.Duration(used.Nano())
 		}
 	}
 

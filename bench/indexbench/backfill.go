@@ -27,7 +27,7 @@ func measureBackfill(ctx context.Context, c queriesCommand, service target.Servi
 	if err != nil {
 		return check.Verdict{}, err
 	}
-	if allReady(list.Indexes) {
+	if allReady(list.Indexes, shard.IndexNames[:]) {
 		fmt.Printf("%-12s not measured: the indexes already exist\n", "backfill")
 		return check.Verdict{}, nil
 	}
@@ -36,7 +36,7 @@ func measureBackfill(ctx context.Context, c queriesCommand, service target.Servi
 	}
 
 	return measureUnderLoad(ctx, service, client, "backfill", c.LoadRate, func(ctx context.Context) error {
-		return createIndexes(ctx, client)
+		return createIndexes(ctx, client, shard.IndexNames[:])
 	})
 }
 
@@ -52,9 +52,9 @@ func measureUnderLoad(ctx context.Context, service target.Service, client target
 	return v, cmp.Or(err, deleteUsers(ctx, client, outcome.ReadBack.Users))
 }
 
-// createIndexes enables all indexes, and waits until they are ready or ctx ends.
-func createIndexes(ctx context.Context, c target.Client) error {
-	for _, name := range shard.IndexNames {
+// createIndexes enables the named indexes, and waits until they are ready or ctx ends.
+func createIndexes(ctx context.Context, c target.Client, names []string) error {
+	for _, name := range names {
 		var response *http.Response
 		var err error
 		for range rig.Attempts(ctx, time.Now().Add(settle), load.RetryPause) {
@@ -72,7 +72,7 @@ func createIndexes(ctx context.Context, c target.Client) error {
 	for responded := time.Now(); ; {
 		list, err := load.ReadIndexes(c)
 		switch {
-		case err == nil && allReady(list.Indexes):
+		case err == nil && allReady(list.Indexes, names):
 			return nil
 		case err == nil:
 			responded = time.Now()
@@ -86,7 +86,13 @@ func createIndexes(ctx context.Context, c target.Client) error {
 	}
 }
 
-// allReady reports whether every index serves queries on all replicas.
-func allReady(list []api.IndexStatus) bool {
-	return !slices.ContainsFunc(list, func(index api.IndexStatus) bool { return index.State != api.IndexReady })
+// allReady reports whether each of the named indexes serves queries on all replicas.
+func allReady(list []api.IndexStatus, names []string) bool {
+	ready := 0
+	for _, index := range list {
+		if index.State == api.IndexReady && slices.Contains(names, index.Name) {
+			ready++
+		}
+	}
+	return ready == len(names)
 }

@@ -52,22 +52,35 @@ func TestWrongResponsesAreFound(t *testing.T) {
 }
 
 func TestWrongMembersAreFound(t *testing.T) {
-	const a, b = `{"id":"a"}`, `{"id":"b"}`
 	for name, c := range map[string]struct {
-		source, found  string
-		ordered, wrong bool
+		source, path, found string
+		wrong               bool
 	}{
-		"right":        {"index", a + "," + b, true, false},
-		"in any order": {"index", b + "," + a, false, false},
-		"out of order": {"index", b + "," + a, true, true},
-		"incomplete":   {"index", a, false, true},
-		"repeated":     {"index", a + "," + b + "," + b, false, true},
-		"scanned":      {"scan", a + "," + b, false, true},
+		"right":        {"index", "?order_by=id", "a b", false},
+		"in any order": {"index", "", "b a", false},
+		"out of order": {"index", "?order_by=id", "b a", true},
+		"incomplete":   {"index", "", "a", true},
+		"repeated":     {"index", "", "a b b", true},
+		"scanned":      {"scan", "", "a b", true},
 	} {
-		err := checkMembers(c.source, []byte("["+c.found+"]"), []string{"a", "b"}, c.ordered)
-		if errors.Is(err, errWrong) != c.wrong {
+		got := answer{path: c.path, found: strings.Fields(c.found), sources: []string{c.source}}
+		if err := checkAnswer(got, []string{"a", "b"}, false); errors.Is(err, errWrong) != c.wrong {
 			t.Errorf("%s: got %v", name, err)
 		}
+	}
+}
+
+func TestVerdictOfARow(t *testing.T) {
+	row := comparison{factor: 1.5, slackMs: 2}
+	costs := func(ms float64, id string) []cost { return []cost{{ms, answer{found: []string{id}}}} }
+
+	for ms, code := range map[float64]int{8: check.ExitPass, 8.1: check.ExitAssert} {
+		if v, err := judgeRow(row, costs(ms, "a"), costs(4, "a")); err != nil || v.Code != code {
+			t.Errorf("%v ms against 4: got %+v and the error %v, want the code %d", ms, v, err, code)
+		}
+	}
+	if _, err := judgeRow(row, costs(1, "a"), costs(4, "b")); !errors.Is(err, errWrong) {
+		t.Errorf("got %v for different users, want errWrong", err)
 	}
 }
 
@@ -125,7 +138,7 @@ func TestCreatingIndexesOutlastsAnElection(t *testing.T) {
 	client := target.NewClient(target.Service{URL: server.URL}, 1, true, time.Minute, time.Now())
 	defer client.Close()
 
-	if err := createIndexes(t.Context(), client); err == nil || !strings.Contains(err.Error(), "409") {
+	if err := createIndexes(t.Context(), client, []string{"email"}); err == nil || !strings.Contains(err.Error(), "409") {
 		t.Errorf("got %v, want the error of the second attempt", err)
 	}
 }
