@@ -150,9 +150,10 @@ func TestAWrongFieldIndexIsRebuilt(t *testing.T) {
 	}
 	// It changes RocksDB behind the replica's back, so the index's last write must be there already.
 	plant := func(id string, remove bool) {
-		_, bucket := shard.ShardOf(nodetest.Layout, id)
-		part := store.WithIndexChanges(store.Part{}, store.FamilyID(node.DB, 0), []index.Change{{Index: shard.NumIndexes,
-			Remove: remove, Row: index.Row{ID: id, Bucket: bucket}, Values: search.IndexValues("name", `"Ada"`)}})
+		built, _ := index.Alone("name")
+		changes := index.Derive(&built, nodetest.Layout, []shard.Record{{ID: id, Name: "Ada"}}, nil)
+		changes[0].Remove = remove
+		part := store.WithIndexChanges(store.Part{}, store.FamilyID(node.DB, 0), changes)
 		if err := store.WriteBatch(node.DB, store.JoinParts(nil, []store.Part{part})); err != nil {
 			t.Fatal(err)
 		}

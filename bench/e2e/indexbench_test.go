@@ -16,12 +16,7 @@ import (
 // removeIndexRecord removes one record of an index of shard 0 from a stopped node. A field index must be the only one.
 func removeIndexRecord(t *testing.T, dir, name string) {
 	t.Helper()
-	var built index.Built
-	if index.IsField(name) {
-		built.Progress[shard.NumIndexes], built.Fields[shard.NumIndexes] = index.Complete, name
-	} else {
-		built.Progress[shard.EmailIndex] = index.Complete
-	}
+	built, _ := index.Alone(name)
 
 	editShard(t, dir, 1, func(db store.DB, _ store.Cursor, users []shard.Record) store.Part {
 		changes := index.Derive(&built, scrubLayout, users, nil)

@@ -127,7 +127,7 @@ func awaitFounding(ctx context.Context, p Plan) error {
 			pending = pending || err != nil || copies.VersionPending
 		}
 
-		missing := slices.ContainsFunc(indexNames(wanted), func(name string) bool { return ready[name] != 2*p.Shards })
+		missing := slices.ContainsFunc(index.Names(wanted), func(name string) bool { return ready[name] != 2*p.Shards })
 		if !missing && verified == len(wanted.Unique)*len(p.Addrs) && !pending {
 			return nil
 		}
@@ -139,17 +139,6 @@ func awaitFounding(ctx context.Context, p Plan) error {
 
 	return fmt.Errorf("%w: the new cluster's protocol version or indexes are not ready after %v; see the logs in %s",
 		ErrProcess, StartLimit, p.Dir)
-}
-
-// indexNames returns the names in a list, other than those of constraints.
-func indexNames(list index.List) (names []string) {
-	for i, name := range shard.IndexNames {
-		if shard.HasIndex(list.BuiltIn, shard.Index(i)) {
-			names = append(names, name)
-		}
-	}
-
-	return append(names, list.Fields...)
 }
 
 // countVerified returns how many of the fields have a verified constraint in a response to UNIQUE LIST.

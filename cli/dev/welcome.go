@@ -104,13 +104,13 @@ func ignoredIndexesNote(flag, enabled string) string {
 
 	// Drops come first, because the numbers of indexes and of constraints are limited.
 	commands := ""
-	for _, name := range indexNames(have) {
-		if !slices.Contains(indexNames(want), name) {
+	for _, name := range index.Names(have) {
+		if !slices.Contains(index.Names(want), name) {
 			commands += "  tandem index drop " + shell.Word(name) + "\n"
 		}
 	}
-	for _, name := range indexNames(want) {
-		if !slices.Contains(indexNames(have), name) {
+	for _, name := range index.Names(want) {
+		if !slices.Contains(index.Names(have), name) {
 			commands += "  tandem index create " + shell.Word(name) + "\n"
 		}
 	}

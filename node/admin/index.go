@@ -72,7 +72,7 @@ func sampler(check func(name string) error, addsUnique bool) func(*bus.Wiring, [
 	return func(wiring *bus.Wiring, args []string) any {
 		state := bus.InspectViews(&wiring.Peers).State
 		constraints := slices.Clone(state.Constraints.List)
-		fields := index.FieldNames(state.IndexedFields)
+		names := append(index.FieldNames(state.IndexedFields), shard.IndexNames[:]...)
 		for _, name := range args {
 			switch err := check(name); {
 			case err != nil:
@@ -80,7 +80,7 @@ func sampler(check func(name string) error, addsUnique bool) func(*bus.Wiring, [
 			case addsUnique:
 				constraints = append(constraints, shard.Constraint{Field: name})
 			case index.IsField(name):
-				fields = append(fields, name)
+				names = append(names, name)
 			}
 		}
 
@@ -109,16 +109,12 @@ func sampler(check func(name string) error, addsUnique bool) func(*bus.Wiring, [
 		response := textapi.IndexSample{Users: uint64(len(sample.Users)), JSON: sample.JSON,
 			Stored: store.TableBytes(sample.Users, 1, yield), Indexes: map[string]uint64{}, Exempt: map[string]uint64{},
 			Further: map[string]uint64{}}
-		for i, name := range shard.IndexNames {
-			response.Indexes[name] = store.TableBytes(sample.Indexes[i], store.FilterEntries[i], yield)
-		}
 
 		users := store.SampledUsers(&sample)
-		for _, name := range fields {
-			var built index.Built
-			built.Progress[shard.NumIndexes], built.Fields[shard.NumIndexes] = index.Complete, name
-			records := store.FieldRecords(index.Derive(&built, wiring.Layout, users, nil))
-			response.Indexes[name] = store.TableBytes(records, 1, yield)
+		for _, name := range names {
+			built, slot := index.Alone(name)
+			records := store.IndexRecords(index.Derive(&built, wiring.Layout, users, nil))
+			response.Indexes[name] = store.TableBytes(records, store.FilterEntries(slot), yield)
 		}
 		for i, c := range constraints {
 			response.Exempt[c.Field] = response.Users
@@ -193,11 +189,7 @@ func stepIndex(first, now *views.State, name string, create bool) ([]byte, *text
 		return nil, &textapi.IndexResult{Revision: now.IndexRevision, Changed: had != create}
 	case isField && create && !fits:
 		return nil, &textapi.IndexResult{Code: textapi.Refused, Error: index.ErrTooManyFields.Error() + "; drop one first"}
-	case isField:
-		return views.FieldIndexEntry(now.IndexRevision, name, create), nil
 	}
 
-	i, _ := shard.ParseIndex(name) // the handler has checked it
-
-	return views.IndexEntry(now.IndexRevision, i, create), nil
+	return views.IndexEntry(now.IndexRevision, name, create), nil
 }

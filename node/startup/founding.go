@@ -44,9 +44,9 @@ func resumeFounding(wiring *bus.Wiring, service *views.Service) error {
 
 	service.FirstVersion = first.Version
 	list, _ := index.ParseList(first.Indexes) // config.Check has accepted it
-	service.FirstIndexes, service.FirstFields = list.BuiltIn, list.Fields
+	service.FirstIndexes = index.Names(list)
 	wiring.FirstUnique = list.Unique
-	wiring.FirstVersion, wiring.FirstIndexes = service.FirstVersion, service.FirstIndexes
+	wiring.FirstVersion, wiring.FirstIndexes = service.FirstVersion, list.BuiltIn
 	service.FirstUnique = len(wiring.FirstUnique) > 0
 	if first.Zone != "" && first.Zone == wiring.Config.Zone {
 		service.FirstSlots = wiring.Founders

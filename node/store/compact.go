@@ -159,14 +159,9 @@ func WithIndexRecords(sample shard.Sample, indexes int, records []index.Change) 
 	sample.Users *= uint64(1 + indexes)
 
 	var buffer [maxKeySize]byte
-	for _, r := range records {
-		key := len(shard.AppendKey(buffer[:0], r.Row.Bucket, r.Row.ID)) + keyTrailer
-		if r.Index < shard.NumIndexes {
-			sample.Bytes += uint64(emailPrefixSize + key)
-		}
-		for _, value := range r.Values {
-			sample.Bytes += uint64(len(value) + key)
-		}
+	for i := range records {
+		key, _ := indexKey(buffer[:], &records[i])
+		sample.Bytes += uint64(len(key) + keyTrailer)
 	}
 
 	return sample

@@ -2,13 +2,6 @@ package store
 
 import "tandem/shard"
 
-// appendFieldRecord appends the record of the user with a key, under an index value in the field index of a slot.
-func appendFieldRecord(b []byte, slot shard.Index, value string, userKey []byte) []byte {
-	b = append(append(b, slotPrefix(slot)), value...)
-
-	return append(b, userKey[1:]...)
-}
-
 // WalkIndex returns a walk over the field index in a slot. start is a record, or would precede or follow some.
 func WalkIndex(scan Scan, slot shard.Index, start string, backward bool) Walk {
 	return Walk{scan: scan, start: append([]byte{slotPrefix(slot)}, start...), backward: backward}

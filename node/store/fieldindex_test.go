@@ -73,12 +73,14 @@ func TestAHeaderWithReplacedValuesMustBeWhole(t *testing.T) {
 func TestAnIndexIsWalkedInBothDirections(t *testing.T) {
 	db := openIndexed(t)
 	family := FamilyID(db, 0)
-	valueOf := func(n int) string { return search.IndexValues("", fmt.Sprint(n))[0] }
+	valueOf := func(n int) string {
+		return search.IndexValues(nil, "", search.FieldValue{JSON: fmt.Sprint(n)})[0].Text
+	}
 	records := func(slot shard.Index, remove bool, numbers ...int) Part {
 		var changes []index.Change
 		for _, n := range numbers {
-			changes = append(changes, index.Change{Index: slot, Remove: remove, Row: index.Row{ID: fmt.Sprint("u", n)},
-				Values: []string{valueOf(n)}})
+			changes = append(changes, index.Change{Index: slot, Remove: remove, ID: fmt.Sprint("u", n),
+				Value: search.IndexValue{Text: valueOf(n)}})
 		}
 		return WithIndexChanges(Part{}, family, changes)
 	}

@@ -13,10 +13,9 @@ import (
 	"tandem/shard/index"
 )
 
-// An index record is a key without a value: a prefix for the email or group, then the user's key without its first
-// byte. The records of one email or group are therefore in the order in which users are listed. The group index also
-// has a user count for each group, whose key remains when the count reaches 0. In a field index, the
-// prefix is the slot's byte and an index value (see search.IndexValues).
+// An index record is a key without a value: the byte of the index's slot, a search.IndexValue, and the user's key
+// without its first byte. The records of one index value are therefore in the order in which users are listed. The
+// group index also has a user count for each group, whose key remains when the count reaches 0.
 //
 // Index records sort after the users, so that CompactUsers compacts them too. No key may start with the byte value just
 // below one of these prefixes: the range deletion of an index starts there, to avoid a RocksDB bug (see WipePart).
@@ -55,35 +54,40 @@ func UserKeyOf(record, prefix []byte) []byte {
 	return append([]byte{shard.UserPrefix}, record[len(prefix):]...)
 }
 
+// indexKey returns the key of the record that a change adds or removes, and the prefix that it shares with the other
+// records of its index value. Both reuse the memory of buffer.
+func indexKey(buffer []byte, c *index.Change) (key, prefix []byte) {
+	switch c.Index {
+	case shard.EmailIndex:
+		prefix = AppendEmailPrefix(buffer[:0], uint32(c.Value.Number))
+	case shard.GroupIndex:
+		prefix = AppendGroupPrefix(buffer[:0], c.Value.Number)
+	default:
+		prefix = append(append(buffer[:0], slotPrefix(c.Index)), c.Value.Text...)
+	}
+	key = shard.AppendKey(prefix, c.Bucket, c.ID)
+
+	return append(key[:len(prefix)], key[len(prefix)+1:]...), prefix
+}
+
 // WithIndexChanges extends p with the records that add and remove index entries, and that update the groups' counts.
 func WithIndexChanges(p Part, family uint32, changes []index.Change) Part {
-	var keyBuf, userBuf [maxKeySize]byte
+	var buffer [maxKeySize]byte
 	var operand [countSize]byte
 
 	for i := range changes {
 		c := &changes[i]
-		key := AppendEmailPrefix(keyBuf[:0], c.Row.EmailHash)
-
-		tag := byte(tagFamilyPut)
-		delta := int64(1)
+		tag, delta := byte(tagFamilyPut), int64(1)
 		if c.Remove {
-			tag = tagFamilyDelete
-			delta = -1
+			tag, delta = tagFamilyDelete, -1
 		}
 
+		key, prefix := indexKey(buffer[:], c)
 		if c.Index == shard.GroupIndex {
-			key = AppendGroupPrefix(keyBuf[:0], c.Row.Group)
 			binary.LittleEndian.PutUint64(operand[:], uint64(delta))
-			addRecord(&p, tagFamilyMerge, family, key, operand[:])
+			addRecord(&p, tagFamilyMerge, family, prefix, operand[:])
 		}
-
-		user := shard.AppendKey(userBuf[:0], c.Row.Bucket, c.Row.ID)
-		if c.Index < shard.NumIndexes {
-			addRecord(&p, tag, family, append(key, user[1:]...), nil)
-		}
-		for _, value := range c.Values {
-			addRecord(&p, tag, family, appendFieldRecord(keyBuf[:0], c.Index, value, user), nil)
-		}
+		addRecord(&p, tag, family, key, nil)
 	}
 
 	return p
@@ -225,22 +229,14 @@ func NewIndexCheck(scan Scan) (IndexCheck, error) {
 
 // Expect adds records that the indexes should have.
 func Expect(c *IndexCheck, records []index.Change) {
-	var keyBuf, userBuf [maxKeySize]byte
+	var buffer [maxKeySize]byte
 
 	for i := range records {
 		r := &records[i]
-		key := AppendEmailPrefix(keyBuf[:0], r.Row.EmailHash)
+		key, prefix := indexKey(buffer[:], r)
+		c.balance[r.Index] += xxhash.Sum64(key)
 		if r.Index == shard.GroupIndex {
-			key = AppendGroupPrefix(keyBuf[:0], r.Row.Group)
-			c.balance[r.Index] += xxhash.Sum64(key)
-		}
-
-		user := shard.AppendKey(userBuf[:0], r.Row.Bucket, r.Row.ID)
-		if r.Index < shard.NumIndexes {
-			c.balance[r.Index] += xxhash.Sum64(append(key, user[1:]...))
-		}
-		for _, value := range r.Values {
-			c.balance[r.Index] += xxhash.Sum64(appendFieldRecord(keyBuf[:0], r.Index, value, user))
+			c.balance[r.Index] += xxhash.Sum64(prefix)
 		}
 	}
 }

@@ -90,8 +90,8 @@ func TestGroupCountsAddUpAcrossFilesAndEndWithAWipe(t *testing.T) {
 	family := FamilyID(db, 0)
 	users, first := indexedUsers(db, 0, 30)
 	_, second := indexedUsers(db, 30, 30)
-	removal := WithIndexChanges(Part{}, family, []index.Change{{Index: shard.GroupIndex, Remove: true,
-		Row: index.Row{ID: "gone", Group: -1}}})
+	removal := WithIndexChanges(Part{}, family, []index.Change{{Index: shard.GroupIndex, Remove: true, ID: "gone",
+		Value: search.IndexValue{Number: -1}}})
 
 	writeParts(t, db, first)
 	if err := FlushShard(db, 0); err != nil {
@@ -123,18 +123,21 @@ func TestGroupCountsAddUpAcrossFilesAndEndWithAWipe(t *testing.T) {
 func TestACheckFindsEachKindOfWrongRecord(t *testing.T) {
 	t.Parallel()
 	_, bucket := shard.ShardOf(testLayout, "u0")
-	u0 := index.Row{ID: "u0", Bucket: bucket, EmailHash: shard.EmailHash("0@example.org"), Group: -1}
-	other := index.Row{ID: "u0", Bucket: bucket, EmailHash: 5, Group: 1}
+	email := search.IndexValue{Number: int64(shard.EmailHash("0@example.org"))}
+	listed := func(json string) search.IndexValue {
+		return search.IndexValues(nil, "", search.FieldValue{JSON: json})[0]
+	}
 
 	for name, c := range map[string]index.Change{
-		"a missing email":     {Index: shard.EmailIndex, Remove: true, Row: u0},
-		"an old email":        {Index: shard.EmailIndex, Row: other},
-		"a missing member":    {Index: shard.GroupIndex, Remove: true, Row: u0},
-		"an old group":        {Index: shard.GroupIndex, Row: other},
-		"a count added twice": {Index: shard.GroupIndex, Row: u0},
-		"a missing element":   {Index: lastSlot, Remove: true, Row: u0, Values: search.IndexValues("", `["b"]`)},
-		"an old name":         {Index: shard.NumIndexes, Row: u0, Values: search.IndexValues("name", `"old"`)},
+		"a missing email":     {Index: shard.EmailIndex, Remove: true, Value: email},
+		"an old email":        {Index: shard.EmailIndex, Value: search.IndexValue{Number: 5}},
+		"a missing member":    {Index: shard.GroupIndex, Remove: true, Value: search.IndexValue{Number: -1}},
+		"an old group":        {Index: shard.GroupIndex, Value: search.IndexValue{Number: 1}},
+		"a count added twice": {Index: shard.GroupIndex, Value: search.IndexValue{Number: -1}},
+		"a missing element":   {Index: lastSlot, Remove: true, Value: listed(`["b"]`)},
+		"an old name":         {Index: shard.NumIndexes, Value: listed(`"old"`)},
 	} {
+		c.Bucket, c.ID = bucket, "u0"
 		db := openIndexed(t)
 		users, part := indexedUsers(db, 0, 30)
 		writeParts(t, db, WithIndexChanges(part, FamilyID(db, 0), []index.Change{c}))

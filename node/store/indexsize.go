@@ -41,12 +41,10 @@ const (
 // SampleRecord is a key and its value.
 type SampleRecord struct{ Key, Value []byte }
 
-// Sample has some users, and the records that each index would have for them. It is used to estimate the size of an
-// index before it is built.
+// Sample has some users. It is used to estimate the size of an index before it is built.
 type Sample struct {
-	Users   []SampleRecord
-	Indexes [shard.NumIndexes][]SampleRecord
-	JSON    uint64 // size of the users in the REST API, without escapes
+	Users []SampleRecord
+	JSON  uint64 // size of the users in the REST API, without escapes
 }
 
 // SampleIsFull reports whether a sample needs no more users.
@@ -69,13 +67,6 @@ func AddToSample(s *Sample, scan Scan) error {
 		group := strconv.FormatInt(user.Group, 10)
 		s.JSON += uint64(len(`{"id":"","name":"","email":"","group":}`) + len(id) + shard.RecordText(&user) + len(group))
 		s.Users = append(s.Users, SampleRecord{bytes.Clone(w.Key), bytes.Clone(w.Value)})
-
-		key := append(AppendGroupPrefix(nil, user.Group), w.Key[1:]...)
-		s.Indexes[shard.GroupIndex] = append(s.Indexes[shard.GroupIndex], SampleRecord{Key: key})
-		if hash := shard.EmailHash(user.Email); hash != 0 {
-			key = append(AppendEmailPrefix(nil, hash), w.Key[1:]...)
-			s.Indexes[shard.EmailIndex] = append(s.Indexes[shard.EmailIndex], SampleRecord{Key: key})
-		}
 	}
 
 	return w.Err
@@ -92,21 +83,25 @@ func SampledUsers(s *Sample) []shard.Record {
 	return users
 }
 
-// FieldRecords returns the records of some changes to a field index.
-func FieldRecords(changes []index.Change) (records []SampleRecord) {
-	for _, c := range changes {
-		user := shard.AppendKey(nil, c.Row.Bucket, c.Row.ID)
-		for _, value := range c.Values {
-			records = append(records, SampleRecord{Key: appendFieldRecord(nil, c.Index, value, user)})
-		}
+// IndexRecords returns the records that some changes add.
+func IndexRecords(changes []index.Change) []SampleRecord {
+	records := make([]SampleRecord, len(changes))
+	for i := range changes {
+		records[i].Key, _ = indexKey(nil, &changes[i])
 	}
 
 	return records
 }
 
-// FilterEntries is, for each index, how many entries a record adds to a Bloom filter: one for its key, and in the email
-// index another for its prefix. It must not be modified.
-var FilterEntries = [shard.NumIndexes]int{2, 1}
+// FilterEntries returns how many entries a record of the index in a slot adds to a Bloom filter: one for its key, and
+// in the email index another for its prefix.
+func FilterEntries(i shard.Index) int {
+	if i == shard.EmailIndex {
+		return 2
+	}
+
+	return 1
+}
 
 // TableBytes sorts records, and estimates their size in a fully compacted table file. It lays them out in blocks as
 // RocksDB does. It compresses the blocks with Deflate, which gives about the same size as the Zstandard that RocksDB

@@ -11,6 +11,7 @@ import (
 	"github.com/linxGnu/grocksdb"
 
 	"tandem/shard"
+	"tandem/shard/index"
 )
 
 // The estimates from a sample must be close to what RocksDB makes of all users and their index records.
@@ -43,7 +44,8 @@ func TestSampleProjectsTheTableFiles(t *testing.T) {
 			text, _ := json.Marshal(map[string]any{"id": user.ID, "name": name, "email": user.Email, "group": user.Group})
 			asJSON += len(text)
 
-			key := shard.AppendKey(nil, byte(random.Uint64()), user.ID)
+			_, bucket := shard.ShardOf(testLayout, user.ID)
+			key := shard.AppendKey(nil, bucket, user.ID)
 			mustDo(t, db.rocks.PutCF(options, family, key, encodeValue(nil, &user)))
 			mustDo(t, db.rocks.PutCF(options, family, append(AppendEmailPrefix(nil, shard.EmailHash(user.Email)), key[1:]...), nil))
 			mustDo(t, db.rocks.PutCF(options, family, append(AppendGroupPrefix(nil, user.Group), key[1:]...), nil))
@@ -66,8 +68,12 @@ func TestSampleProjectsTheTableFiles(t *testing.T) {
 		mustDo(t, AddToSample(&sample, scan))
 		CloseScan(scan)
 
-		email := TableBytes(sample.Indexes[shard.EmailIndex], FilterEntries[shard.EmailIndex], func() {})
-		group := TableBytes(sample.Indexes[shard.GroupIndex], FilterEntries[shard.GroupIndex], func() {})
+		project := func(name string) uint64 {
+			built, slot := index.Alone(name)
+			records := IndexRecords(index.Derive(&built, testLayout, SampledUsers(&sample), nil))
+			return TableBytes(records, FilterEntries(slot), func() {})
+		}
+		email, group := project("email"), project("group")
 		files, _ := db.rocks.GetIntPropertyCF("rocksdb.live-sst-files-size", family)
 		reserved, _ := db.rocks.GetIntPropertyCF("rocksdb.live-sst-files-size", reservations)
 

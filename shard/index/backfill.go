@@ -51,7 +51,7 @@ func NextTask(s State, enabled Enabled) Task {
 		case !Has(enabled.Set, i), Has(s.Ready, i):
 		case buckets == Complete:
 			publish.Indexes |= bit
-		case buckets < fill.First: // fill the index that is behind first, so that both can then share one scan
+		case buckets < fill.First: // fill an index that is behind others first, so that it can then share their scan
 			fill.Indexes, fill.End = bit, fill.First
 			fill.First = buckets
 		case buckets == fill.First:

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/search"
 )
 
 var layout = shard.Layout{Nodes: 3, Shards: 1}
@@ -18,13 +19,15 @@ var (
 	modelFields = []string{"name", "created", "updated", "attributes.org", "attributes.tags"}
 
 	modelAttributes = []string{"", `{"org":"a"}`, `{"org":1,"tags":[]}`, `{"tags":["a","b","a"],"org":"a"}`,
-		`{"tags":["b",{"k":1}]}`, `{"x":{"org":"a"},"org":null}`}
+		`{"tags":["b",{"k":1}]}`, `{"x":{"org":"a"},"org":null}`, `{"org":{"a":1,"b":2}}`, `{"org":{"a":[],"b":3}}`,
+		`{"org":{"a":1}}`, `{"org":{"a":1,"bc":2}}`}
 )
 
 // record is one key of an index.
 type record struct {
-	index     shard.Index
-	value, id string
+	index shard.Index
+	value search.IndexValue
+	id    string
 }
 
 // model is a replica that counts how often each index record was added, so that a change applied twice is detected.
@@ -37,22 +40,14 @@ type model struct {
 
 func (m *model) store(changes []Change) {
 	for _, c := range changes {
-		switch c.Index {
-		case shard.EmailIndex:
-			c.Values = []string{fmt.Sprint(c.Row.EmailHash)}
-		case shard.GroupIndex:
-			c.Values = []string{fmt.Sprint(c.Row.Group)}
-		}
-
 		delta := 1
 		if c.Remove {
 			delta = -1
 		}
-		for _, value := range c.Values {
-			r := record{index: c.Index, value: value, id: c.Row.ID}
-			if m.records[r] += delta; m.records[r] == 0 {
-				delete(m.records, r)
-			}
+
+		r := record{index: c.Index, value: c.Value, id: c.ID}
+		if m.records[r] += delta; m.records[r] == 0 {
+			delete(m.records, r)
 		}
 	}
 }
@@ -181,4 +176,38 @@ func TestARejectedIndexIsRebuilt(t *testing.T) {
 	if next := NextTask(s, Enable(both, Fields{})); next.Action != Clear || next.Indexes != group {
 		t.Errorf("got the task %+v, want the group index to be cleared", next)
 	}
+}
+
+func TestAWriteStoresOnlyTheDifference(t *testing.T) {
+	enabled := Enable(both, Fields{shard.NumIndexes: "attributes.orgs"})
+
+	for _, c := range []struct {
+		name, before, after string
+		removed, added      int
+	}{
+		{name: "another role", before: `{"a":"admin","b":"member"}`, after: `{"a":"admin","b":"admin"}`},
+		{name: "another order", before: `["a","b"]`, after: `["b","a","b"]`},
+		{name: "another spelling", before: `1`, after: `1.0`},
+		{name: "one more", before: `{"a":1,"c":1}`, after: `{"a":1,"c":1,"b":1}`, added: 1},
+		{name: "one less", before: `["a","b","c"]`, after: `["a","c"]`, removed: 1},
+		{name: "one replaced", before: `["a","b","d"]`, after: `["a","c","d"]`, removed: 1, added: 1},
+		{name: "a scalar becomes an element", before: `"a"`, after: `["a"]`, removed: 1, added: 1},
+	} {
+		e := update(&enabled.Fields, `{"orgs":`+c.before+`}`, `{"orgs":`+c.after+`}`)
+		_, changes := Maintain(Emptied(State{}, enabled), layout, []shard.Entry{e}, nil)
+
+		all := len(changes)
+		added := len(slices.DeleteFunc(changes, func(c Change) bool { return c.Remove }))
+		if all-added != c.removed || added != c.added {
+			t.Errorf("%s: removed %d and added %d records, want %d and %d", c.name, all-added, added, c.removed, c.added)
+		}
+	}
+}
+
+// update returns the entry of a write that changes only a user's attributes.
+func update(fields *Fields, before, after string) shard.Entry {
+	e := shard.Entry{Result: shard.Updated, ID: "u", Attributes: after, Before: shard.Before{Known: true}}
+	e.Replaced = Replaced(fields, &shard.Record{Attributes: before}, &shard.Record{Attributes: after}, e.Result)
+
+	return e
 }

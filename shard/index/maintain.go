@@ -2,114 +2,76 @@ package index
 
 import (
 	"tandem/shard"
-	"tandem/shard/attributes"
 	"tandem/shard/search"
 )
 
-// Row identifies a user, and holds the fields that the records of the email and group indexes are made from.
-type Row struct {
-	ID        string
-	Bucket    byte
-	EmailHash uint32 // 0 if the user has no email
-	Group     int64
-}
-
-// Change adds a user's records to an index or removes them. In the group index, it also changes the group's count.
+// Change adds one record of a user to an index, or removes it. In the group index, it also changes the group's count.
 type Change struct {
 	Index  shard.Index
 	Remove bool
-	Row    Row
-	Values []string // in a field index: the user has a record for each; see search.IndexValues
+	Bucket byte
+	ID     string
+	Value  search.IndexValue
 }
 
-// Maintain appends to out the index changes that log entries cause in the buckets that are already indexed. An update
-// or delete without the user's previous values (Entry.Before, Entry.Replaced) makes an index Stale, because the records
-// to remove are unknown (rules R54, R55, R108).
+// Maintain appends to out the changes that log entries cause in the buckets that are already indexed (rule R54).
 func Maintain(s State, l shard.Layout, entries []shard.Entry, out []Change) (State, []Change) {
+	old, now := make([]search.IndexValue, 0, 4), make([]search.IndexValue, 0, 4)
+
 	for n := range entries {
 		e := &entries[n]
 		if shard.IsReservation(e.ID) {
 			continue
 		}
-
+		user := shard.RecordOf(e)
 		_, bucket := shard.ShardOf(l, e.ID)
-		existed := e.Result != shard.Created
-		exists := e.Result != shard.Deleted
-		before := Row{ID: e.ID, Bucket: bucket, EmailHash: e.Before.EmailHash, Group: e.Before.Group}
-		after := Row{ID: e.ID, Bucket: bucket, EmailHash: shard.EmailHash(e.Email), Group: e.Group}
 
-		for i := range shard.NumIndexes {
-			unchanged := before.Group == after.Group
-			if i == shard.EmailIndex {
-				unchanged = before.EmailHash == after.EmailHash
-			}
-
-			switch {
-			case int16(bucket) >= s.Progress[i]: // the backfill has yet to reach this user
-			case existed && !e.Before.Known:
-				s = Invalidate(s, i)
-			case existed && exists && unchanged:
-			default:
-				if existed && isIndexed(i, &before) {
-					out = append(out, Change{Index: i, Remove: true, Row: before})
-				}
-				if exists && isIndexed(i, &after) {
-					out = append(out, Change{Index: i, Row: after})
-				}
-			}
-		}
-
-		var values Values // of the user after the entry; found only if needed
-		for i := shard.NumIndexes; i < Slots; i++ {
-			if int16(bucket) >= s.Progress[i] {
+		for i := range Slots {
+			if !covers(&s.Built, i, bucket) { // the backfill will find the user as this entry leaves it (rule R55)
 				continue
 			}
+			name := NameOf(&s.Fields, i)
+			old, now = old[:0], now[:0]
 
-			field := s.Fields[i]
-			switch replaced := attributes.Get(e.Replaced, field); {
-			case !existed:
-			case replaced == "":
+			// A replica does not read the user, so only the entry can tell which records it had. If the leader did not know
+			// of the index, they can no longer be removed (rules R55, R108).
+			switch value, past := replacedValue(e, i, name); past {
+			case untold:
 				s = Invalidate(s, i)
 				continue
-			case replaced == "[]":
+			case unchanged:
 				continue
-			default:
-				old := replaced[1 : len(replaced)-1]
-				out = append(out, Change{Index: i, Remove: true, Row: before, Values: search.IndexValues(field, old)})
+			case told:
+				old = search.IndexValues(old, name, value)
+			}
+			if e.Result != shard.Deleted {
+				now = search.IndexValues(now, name, search.ValueOf(name, &user))
 			}
 
-			if exists {
-				if values[i] == "" {
-					values = ValuesOf(&s.Fields, new(shard.RecordOf(e)))
-				}
-				out = append(out, Change{Index: i, Row: after, Values: search.IndexValues(field, values[i])})
-			}
+			// Store only the difference, so that one new element of a long array costs one record.
+			out = appendExcept(out, Change{Index: i, Remove: true, Bucket: bucket, ID: e.ID}, old, now)
+			out = appendExcept(out, Change{Index: i, Bucket: bucket, ID: e.ID}, now, old)
 		}
 	}
 
 	return s, out
 }
 
-// Derive appends to out the index records of the given users. For each index, it skips the users in buckets that its
-// progress has not reached.
+// Derive appends to out the records that users have in the buckets that are already indexed.
 func Derive(b *Built, l shard.Layout, users []shard.Record, out []Change) []Change {
+	var values []search.IndexValue
+
 	for n := range users {
-		u := &users[n]
-		if shard.IsReservation(u.ID) {
+		user := &users[n]
+		if shard.IsReservation(user.ID) {
 			continue
 		}
-
-		_, bucket := shard.ShardOf(l, u.ID)
-		row := Row{ID: u.ID, Bucket: bucket, EmailHash: shard.EmailHash(u.Email), Group: u.Group}
-		values := ValuesOf(&b.Fields, u)
+		_, bucket := shard.ShardOf(l, user.ID)
 
 		for i := range Slots {
-			switch {
-			case int16(bucket) >= b.Progress[i], !isIndexed(i, &row):
-			case i < shard.NumIndexes:
-				out = append(out, Change{Index: i, Row: row})
-			default:
-				out = append(out, Change{Index: i, Row: row, Values: search.IndexValues(b.Fields[i], values[i])})
+			if name := NameOf(&b.Fields, i); covers(b, i, bucket) {
+				values = search.IndexValues(values, name, search.ValueOf(name, user))
+				out = appendExcept(out, Change{Index: i, Bucket: bucket, ID: user.ID}, values, nil)
 			}
 		}
 	}
@@ -117,5 +79,19 @@ func Derive(b *Built, l shard.Layout, users []shard.Record, out []Change) []Chan
 	return out
 }
 
-// isIndexed reports whether a user has a record in the index i.
-func isIndexed(i shard.Index, row *Row) bool { return i != shard.EmailIndex || row.EmailHash != 0 }
+// covers reports whether the index in the slot i has the users of a bucket. A Stale index has none.
+func covers(b *Built, i shard.Index, bucket byte) bool { return int16(bucket) < b.Progress[i] }
+
+// appendExcept appends the change c for each of values that is not among except. Both lists are in order.
+func appendExcept(out []Change, c Change, values, except []search.IndexValue) []Change {
+	for _, c.Value = range values {
+		for len(except) > 0 && except[0].Text < c.Value.Text {
+			except = except[1:]
+		}
+		if len(except) == 0 || except[0] != c.Value {
+			out = append(out, c)
+		}
+	}
+
+	return out
+}

@@ -1,9 +1,13 @@
 package index
 
-import "tandem/shard"
+import (
+	"slices"
+
+	"tandem/shard"
+)
 
 // Progress holds, for each index, how many of the shard's buckets have been indexed so far, or Stale. Buckets are
-// indexed in order.
+// indexed in order. Stale is negative, so that a stale index covers no bucket.
 type Progress [Slots]int16
 
 // Built describes the records that a replica has, and is stored with them. Its Fields may differ from the cluster's
@@ -12,6 +16,19 @@ type Built struct {
 	Progress Progress
 	Fields   Fields
 	Sparse   Set // the indexes that have no record for a user whose field is missing or null
+}
+
+// Alone describes a replica that has built only the index with a valid name, and returns the slot of that index.
+func Alone(name string) (b Built, slot shard.Index) {
+	if builtIn := slices.Index(shard.IndexNames[:], name); builtIn >= 0 {
+		slot = shard.Index(builtIn)
+	} else {
+		slot = shard.NumIndexes
+		b.Fields[slot] = name
+	}
+	b.Progress[slot] = Complete
+
+	return b, slot
 }
 
 // Special elements of Progress.

@@ -6,11 +6,12 @@ import (
 	"strconv"
 	"strings"
 
+	"tandem/shard"
 	"tandem/shard/attributes"
 )
 
-// The index of a field lists each user under at least one index value. No index value begins with another, and they
-// sort in five sections:
+// The index of a field other than email and group lists each user under at least one index value. No index value begins
+// with another, and they sort in five sections:
 //
 //	a boolean, number or string    its ascending rank; the user then has no other index value
 //	an element of an array         elementMark, and the element's rank
@@ -30,49 +31,121 @@ const (
 // query for an element.
 const MaxIndexValues = 100
 
-// IndexValues returns the distinct index values of a user whose field has the given JSON, in normal form.
-func IndexValues(field, value string) []string {
-	if isTime := field == "created" || field == "updated"; isTime && value != "null" {
-		ms, _ := strconv.ParseInt(value, 10, 64)
-		return []string{string(appendRank(nil, appendIntegerKey(nil, ms), false))}
-	}
+// FieldValue is what a user has in the field of an index.
+type FieldValue struct {
+	Number int64  // the group, or the shard.EmailHash
+	JSON   string // any other field, in normal form; null if the user lacks it
+}
 
-	var members []string
-	switch value[0] {
-	case '{':
-		members = []string{value}
-	case '[':
-		for rest := value; rest != "]" && rest != "[]"; {
-			var element string
-			element, rest = attributes.Next(rest)
-			members = append(members, element)
+// IndexValue is what an index lists a user under.
+type IndexValue struct {
+	Number int64  // in the indexes on email and group, as in FieldValue
+	Text   string // in any other index, as in the table above
+}
+
+// ValueOf returns what a user has in the field of the index with a valid name.
+func ValueOf(name string, user *shard.Record) FieldValue {
+	value := "null"
+
+	switch key, isAttribute := strings.CutPrefix(name, shard.AttributePrefix); {
+	case name == "email":
+		return FieldValue{Number: int64(shard.EmailHash(user.Email))}
+	case name == "group":
+		return FieldValue{Number: user.Group}
+	case name == "name":
+		value = Quote(user.Name)
+	case name == "created" && user.Created != 0:
+		value = strconv.FormatInt(user.Created, 10)
+	case name == "updated" && user.Updated != 0:
+		value = strconv.FormatInt(user.Updated, 10)
+	case isAttribute:
+		if member := fromKey(user.Attributes, `"`+key+`":`); member != "" {
+			value, _ = attributes.Next(member)
 		}
-	default:
-		return []string{string(appendRank(nil, appendKey(nil, value), false))}
 	}
 
-	var values []string
+	return FieldValue{JSON: value}
+}
+
+// IndexValues returns, distinct and in order, all that the index with a name lists a user under. It is the only source
+// of index records, for writes, backfills and checks alike. The result reuses the memory of buffer.
+func IndexValues(buffer []IndexValue, name string, v FieldValue) []IndexValue {
+	values := buffer[:0]
+	switch {
+	case name == "email" && v.Number == 0:
+		return values
+	case name == "email", name == "group":
+		return append(values, IndexValue{Number: v.Number})
+	}
+
+	key, text := make([]byte, 0, 64), make([]byte, 0, 64)
+	members := append(make([]string, 0, 8), v.JSON)
+	switch isTime := name == "created" || name == "updated"; {
+	case v.JSON == "null":
+		return append(values, IndexValue{Text: noValue})
+	case isTime:
+		ms, _ := strconv.ParseInt(v.JSON, 10, 64)
+		return append(values, IndexValue{Text: string(appendRank(text, appendIntegerKey(key, ms), false))})
+	case v.JSON[0] == '[':
+		members = appendElements(members[:0], v.JSON)
+	case v.JSON[0] != '{':
+		return append(values, IndexValue{Text: string(appendRank(text, appendKey(key, v.JSON), false))})
+	}
+
 	for _, member := range members {
-		if key := appendKey(nil, member); key[0] != otherKey {
-			values = append(values, string(appendRank([]byte(elementMark), key, false)))
+		if key = appendKey(key[:0], member); key[0] != otherKey {
+			text = appendRank(append(text[:0], elementMark...), key, false)
+			values = append(values, IndexValue{Text: string(text)})
 		}
 		for rest := member; member[0] == '{' && attributes.HasMember(rest); {
-			name, afterName := attributes.Next(rest)
-			values = append(values, string(appendRank([]byte(keyMark), appendKey(nil, name), false)))
+			quoted, afterName := attributes.Next(rest)
+			key = appendKey(key[:0], quoted)
+			text = appendRank(append(text[:0], keyMark...), key, false)
+			values = append(values, IndexValue{Text: string(text)})
 			_, rest = attributes.Next(afterName)
 		}
 	}
-	slices.Sort(values)
+	slices.SortFunc(values, func(a, b IndexValue) int { return strings.Compare(a.Text, b.Text) })
 	values = slices.Compact(values)
 
 	switch {
 	case len(values) == 0:
-		return []string{noValue}
+		return append(values, IndexValue{Text: noValue})
 	case len(values) > MaxIndexValues:
-		return []string{crowdedValue}
+		return append(values[:0], IndexValue{Text: crowdedValue})
 	}
 
 	return values
+}
+
+// appendElements appends the elements of a JSON array in normal form.
+func appendElements(elements []string, array string) []string {
+	for array != "]" && array != "[]" {
+		var element string
+		element, array = attributes.Next(array)
+		elements = append(elements, element)
+	}
+
+	return elements
+}
+
+// ListedAlike reports whether two JSON values are sure to have the same IndexValues, at a fraction of their cost. That
+// holds for equal values, and for objects with the same keys in the same order, which a merge patch preserves.
+func ListedAlike(a, b string) bool {
+	if a == b || a[0] != '{' || b[0] != '{' {
+		return a == b
+	}
+
+	for attributes.HasMember(a) && attributes.HasMember(b) {
+		name, afterName := attributes.Next(a)
+		if !strings.HasPrefix(b[1:], name) { // the name includes its closing quote
+			return false
+		}
+		_, a = attributes.Next(afterName)
+		_, b = attributes.Next(b[1+len(name):])
+	}
+
+	return !attributes.HasMember(a) && !attributes.HasMember(b)
 }
 
 // IndexValueLen returns the length of the index value or the ascending rank with which b begins, or 0 if it is cut off.

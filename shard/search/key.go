@@ -18,6 +18,19 @@ const (
 	otherKey = 0xff // null, an array or an object
 )
 
+// The key of a number continues with its sign. Unless that is zero, the number is 0.DIGITS times ten to an exponent.
+// The exponent follows in eight bytes, offset by 1<<63, and then the digits without trailing zeros. A negative number
+// ends in a zero byte, and has all bytes after its sign inverted. Indexes store these keys, so they must not change.
+//
+//	0      02 01
+//	12.5   02 02 8000000000000002 31 32 35
+//	-12.5  02 00 7ffffffffffffffd ce cd ca ff
+const (
+	negative = iota
+	zero
+	positive
+)
+
 // appendKey appends the key of a JSON value. Keys define both comparisons and the order: they compare as bytes like
 // their values. Numbers are exact, whatever their size and spelling, and strings compare by code point.
 func appendKey(b []byte, value string) []byte {
@@ -31,9 +44,11 @@ func appendKey(b []byte, value string) []byte {
 		return b
 	}
 
-	// A number is its sign, its exponent and its significant digits.
-	b = append(b, numberKey, 2, 0, 0, 0, 0, 0, 0, 0, 0)
+	b = append(b, numberKey, positive)
+	sign := len(b) - 1
+	b = binary.BigEndian.AppendUint64(b, 0) // the exponent, which is known only after the digits
 	digits := len(b)
+
 	exponent, inFraction := int64(0), false
 	for i, c := range []byte(value) {
 		if c|0x20 == 'e' {
@@ -56,16 +71,15 @@ func appendKey(b []byte, value string) []byte {
 		}
 	}
 
-	sign := digits - 9
 	if len(b) == digits {
-		return append(b[:sign], 1)
+		return append(b[:sign], zero)
 	}
 	b = bytes.TrimRight(b, "0")
 	binary.BigEndian.PutUint64(b[sign+1:], uint64(exponent)+1<<63)
 	if value[0] == '-' {
 		b = append(b, 0) // so that -1 follows -1.5
 		invert(b[sign+1:])
-		b[sign] = 0
+		b[sign] = negative
 	}
 
 	return b

@@ -64,7 +64,8 @@ func TestRangesHaveEveryMatch(t *testing.T) {
 		for _, value := range slices.Concat(scalars, containers) {
 			matches := Matches(m, &shard.Record{Attributes: `{"org":` + value + `}`})
 			proposed := false
-			for _, v := range IndexValues("attributes.org", value) {
+			for _, listed := range IndexValues(nil, "attributes.org", FieldValue{JSON: value}) {
+				v := listed.Text
 				record := v + "\xff\x02id"
 				proposed = proposed || slices.ContainsFunc(ranges, func(r Range) bool { return r.From <= record && record < r.To })
 				if !Proves(m, org, v) {
@@ -96,8 +97,8 @@ func TestRangesLeaveOutOtherValues(t *testing.T) {
 	} {
 		ranges := Ranges(NewMatcher(&Query{Terms: c.terms}), org)
 		got := slices.DeleteFunc(slices.Concat(scalars, containers), func(value string) bool {
-			return !slices.ContainsFunc(IndexValues("attributes.org", value), func(v string) bool {
-				return len(intersect(ranges, Only(v))) > 0
+			return !slices.ContainsFunc(IndexValues(nil, "attributes.org", FieldValue{JSON: value}), func(v IndexValue) bool {
+				return len(intersect(ranges, Only(v.Text))) > 0
 			})
 		})
 		if !slices.Equal(got, c.want) {

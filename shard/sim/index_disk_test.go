@@ -56,16 +56,7 @@ func (x *simIndexes) take(write *indexWrite) {
 	}
 
 	for _, c := range write.changes {
-		if c.Index >= shard.NumIndexes {
-			x.takeField(&c)
-			continue
-		}
-
-		record := indexRecord{index: c.Index, value: int64(c.Row.EmailHash), id: c.Row.ID}
-		if c.Index == shard.GroupIndex {
-			record.value = c.Row.Group
-		}
-
+		record := indexRecord{index: c.Index, value: c.Value.Number, text: c.Value.Text, id: c.ID}
 		delta := 1
 		x.records[record] = true
 		if c.Remove {
@@ -83,17 +74,6 @@ func (x *simIndexes) take(write *indexWrite) {
 
 	if write.built != nil {
 		x.built = *write.built
-	}
-}
-
-// takeField applies a change to a field index.
-func (x *simIndexes) takeField(c *index.Change) {
-	for _, value := range c.Values {
-		record := indexRecord{index: c.Index, text: value, id: c.Row.ID}
-		x.records[record] = true
-		if c.Remove {
-			delete(x.records, record)
-		}
 	}
 }
 
@@ -126,7 +106,7 @@ func (w *simWorld) indexProblem(x simIndexes, users map[string]shard.Record) str
 		for i := shard.NumIndexes; i < index.Slots; i++ {
 			if int16(bucket) < x.built.Progress[i] {
 				for _, value := range w.indexValues(x.built.Fields[i], &u) {
-					want.records[indexRecord{index: i, text: value, id: id}] = true
+					want.records[indexRecord{index: i, text: value.Text, id: id}] = true
 				}
 			}
 		}

@@ -18,8 +18,8 @@ var simFields = []string{"name", "created", "updated", "attributes.org", "attrib
 var simScalars = []string{`"a"`, `"ab"`, `"a b"`, `"a+b"`, `"12"`, `12`, `-1.5`, `true`}
 
 // simValues are what clients store in the indexed attributes.
-var simValues = append([]string{`["a","ab"]`, `["ab",12,"ab"]`, `[true,{"a":1}]`, `{"a":1}`, `[]`, `null`,
-	crowdedArray()}, simScalars...)
+var simValues = append([]string{`["a","ab"]`, `["ab",12,"ab"]`, `[true,{"a":1}]`, `{"a":1}`, `{"a":2}`,
+	`{"a":"a","b":[]}`, `[]`, `null`, crowdedArray()}, simScalars...)
 
 // crowdedArray returns an array with too many elements for a record each.
 func crowdedArray() string {
@@ -77,7 +77,7 @@ func (w *simWorld) drawFields(c *shard.Change) {
 	}
 }
 
-// fieldOf returns the JSON that a user has in a field. It does not use index.ValuesOf, so that it does not share its
+// fieldOf returns the JSON that a user has in a field. It does not use search.ValueOf, so that it does not share its
 // bugs.
 func fieldOf(u *shard.Record, field string) string {
 	switch {
@@ -100,14 +100,14 @@ func fieldOf(u *shard.Record, field string) string {
 
 // indexValues returns the values under which the index of a field must list a user. searchFields checks that they are
 // the ones that a query looks for.
-func (w *simWorld) indexValues(field string, u *shard.Record) []string {
+func (w *simWorld) indexValues(field string, u *shard.Record) []search.IndexValue {
 	if !strings.HasPrefix(field, shard.AttributePrefix) {
-		return search.IndexValues(field, fieldOf(u, field))
+		return search.IndexValues(nil, field, search.FieldValue{JSON: fieldOf(u, field)})
 	}
 
 	key := [2]string{field, u.Attributes}
 	if w.indexed[key] == nil {
-		w.indexed[key] = search.IndexValues(field, fieldOf(u, field))
+		w.indexed[key] = search.IndexValues(nil, field, search.FieldValue{JSON: fieldOf(u, field)})
 	}
 
 	return w.indexed[key]

@@ -9,7 +9,7 @@ import (
 	"tandem/shard/index"
 )
 
-// EnabledIndexes returns the indexes of both kinds that a cluster has.
+// EnabledIndexes returns the indexes that a cluster has.
 func EnabledIndexes(state *State) index.Enabled {
 	return index.Enable(state.Indexes, state.IndexedFields)
 }
@@ -23,21 +23,18 @@ func HasIndex(state *State, name string) bool {
 	return slices.Contains(state.IndexedFields[:], name)
 }
 
-// IndexEntry returns the Raft log entry that enables or disables one index. It is a compare-and-set: it applies only if
-// State.IndexRevision still equals revision, so a late copy cannot undo a later change.
-func IndexEntry(revision uint64, i shard.Index, enable bool) []byte {
-	return packNumbers(entryNumbers(EntryIndex, revision, uint64(i), numberOf(enable)))
-}
-
-// FieldIndexEntry is like IndexEntry, for the field index with a valid name.
-func FieldIndexEntry(revision uint64, name string, enable bool) []byte {
+// IndexEntry returns the Raft log entry that enables or disables the index with a valid name. It is a compare-and-set:
+// it applies only if State.IndexRevision still equals revision, so a late copy cannot undo a later change.
+func IndexEntry(revision uint64, name string, enable bool) []byte {
+	if i := slices.Index(shard.IndexNames[:], name); i >= 0 { // releases without field indexes read this form
+		return packNumbers(entryNumbers(EntryIndex, revision, uint64(i), numberOf(enable)))
+	}
 	numbers := entryNumbers(EntryFieldIndex, revision, numberOf(enable))
 
 	return packNumbers(appendText(numbers, name))
 }
 
-// applyIndex applies an IndexEntry. It raises the revision even if the index is already in the requested state, so that
-// a delayed entry with the opposite request has no effect.
+// applyIndex applies an IndexEntry for email or group.
 func applyIndex(state State, numbers []uint64) (State, error) {
 	r := &reader{rest: numbers}
 	revision, i := next(r), next(r)
@@ -46,21 +43,11 @@ func applyIndex(state State, numbers []uint64) (State, error) {
 		return state, fmt.Errorf("%w: the Raft entry that changes an index is %v, expected a revision, an index below %d, "+
 			"and 0 or 1", ErrState, numbers, shard.NumIndexes)
 	}
-	if revision != state.IndexRevision {
-		return state, nil
-	}
 
-	state.IndexRevision++
-	if enable == 1 {
-		state.Indexes |= shard.IndexBit(shard.Index(i))
-	} else {
-		state.Indexes &^= shard.IndexBit(shard.Index(i))
-	}
-
-	return state, nil
+	return changeIndex(state, revision, shard.IndexNames[i], enable == 1), nil
 }
 
-// applyFieldIndex is like applyIndex. Without a free slot, it only raises the revision.
+// applyFieldIndex applies an IndexEntry for any other field.
 func applyFieldIndex(state State, numbers []uint64) (State, error) {
 	r := &reader{rest: numbers}
 	revision, enable := next(r), next(r)
@@ -69,18 +56,31 @@ func applyFieldIndex(state State, numbers []uint64) (State, error) {
 		return state, fmt.Errorf("%w: the Raft entry that changes a field's index is %v, expected a revision, 0 or 1, "+
 			"and a name", ErrState, numbers)
 	}
-	if revision != state.IndexRevision {
-		return state, nil
-	}
 
+	return changeIndex(state, revision, name, enable == 1), nil
+}
+
+// changeIndex raises the revision even if the index is already in the requested state, or if no slot is free. That way
+// a delayed entry with the opposite request has no effect.
+func changeIndex(state State, revision uint64, name string, enable bool) State {
+	if revision != state.IndexRevision {
+		return state
+	}
 	state.IndexRevision++
-	if enable == 1 {
+
+	builtIn, slot := slices.Index(shard.IndexNames[:], name), slices.Index(state.IndexedFields[:], name)
+	switch {
+	case builtIn >= 0 && enable:
+		state.Indexes |= shard.IndexBit(shard.Index(builtIn))
+	case builtIn >= 0:
+		state.Indexes &^= shard.IndexBit(shard.Index(builtIn))
+	case enable:
 		state.IndexedFields, _ = index.WithField(state.IndexedFields, name)
-	} else if slot := slices.Index(state.IndexedFields[:], name); slot >= 0 {
+	case slot >= 0:
 		state.IndexedFields[slot] = ""
 	}
 
-	return state, nil
+	return state
 }
 
 // PendingIndexes returns those of a new cluster's first indexes that have yet to be enabled.
@@ -92,19 +92,17 @@ func PendingIndexes(state *State, first shard.IndexSet) shard.IndexSet {
 	return first &^ state.Indexes
 }
 
-// hasDroppedIndex reports whether an operator may have dropped one of the first indexes, which must not come back.
-// IndexRevision counts all changes, so after a drop it never again equals the number of enabled indexes.
+// hasDroppedIndex reports whether an operator may have dropped one of the first indexes, which must not come back. The
+// state keeps no record of drops. But a create raises both IndexRevision and the number of indexes by one, and any
+// other change raises only the revision, so the two are equal until the first such change and never again.
 func hasDroppedIndex(state *State) bool {
-	enabled := uint64(bits.OnesCount8(uint8(state.Indexes)))
-	for _, name := range state.IndexedFields {
-		enabled += numberOf(name != "")
-	}
+	enabled := index.Enable(state.Indexes, state.IndexedFields)
 
-	return state.IndexRevision != enabled
+	return state.IndexRevision != uint64(bits.OnesCount16(uint16(enabled.Set)))
 }
 
-// enableFirstIndexes makes a founder propose Service.FirstIndexes and then Service.FirstFields, one at a time. If a
-// proposal is lost, a later call repeats it.
+// enableFirstIndexes makes a founder propose Service.FirstIndexes, one at a time. If a proposal is lost, a later call
+// repeats it.
 func enableFirstIndexes(c Service, now int64) Service {
 	state := &c.State
 	mayPropose := now >= c.nextIndexProposal && !c.Unhealthy && !c.CatchingUp
@@ -112,19 +110,13 @@ func enableFirstIndexes(c Service, now int64) Service {
 		return c
 	}
 
-	missing := c.FirstIndexes &^ state.Indexes
-	field := slices.IndexFunc(c.FirstFields, func(name string) bool { return !HasIndex(state, name) })
-
-	switch {
-	case missing != 0 && state.Version >= shard.IndexesSince:
-		lowest := shard.Index(bits.TrailingZeros8(uint8(missing)))
-		_ = c.Raft.Propose(IndexEntry(state.IndexRevision, lowest, true))
-	case field >= 0 && state.Version >= shard.FieldIndexesSince:
-		_ = c.Raft.Propose(FieldIndexEntry(state.IndexRevision, c.FirstFields[field], true))
-	default:
-		return c
+	for _, name := range c.FirstIndexes {
+		if !HasIndex(state, name) && state.Version >= index.Since(name) {
+			_ = c.Raft.Propose(IndexEntry(state.IndexRevision, name, true))
+			c.nextIndexProposal = now + plannerEvery
+			break
+		}
 	}
-	c.nextIndexProposal = now + plannerEvery
 
 	return c
 }

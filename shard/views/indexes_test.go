@@ -33,22 +33,22 @@ func TestFieldIndexEntriesApplyOnceAndInOrder(t *testing.T) {
 		want     index.Fields
 		revision uint64
 	}{
-		{name: "a create", entry: FieldIndexEntry(0, org, true), want: inSlots(org), revision: 1},
-		{name: "another field", entry: FieldIndexEntry(1, "name", true), want: inSlots(org, "name"), revision: 2},
-		{name: "a drop", entry: FieldIndexEntry(2, org, false), want: inSlots("", "name"), revision: 3},
-		{name: "a late copy of the create", entry: FieldIndexEntry(0, org, true), want: inSlots("", "name"),
+		{name: "a create", entry: IndexEntry(0, org, true), want: inSlots(org), revision: 1},
+		{name: "another field", entry: IndexEntry(1, "name", true), want: inSlots(org, "name"), revision: 2},
+		{name: "a drop", entry: IndexEntry(2, org, false), want: inSlots("", "name"), revision: 3},
+		{name: "a late copy of the create", entry: IndexEntry(0, org, true), want: inSlots("", "name"),
 			revision: 3},
-		{name: "a create that changes nothing", entry: FieldIndexEntry(3, "name", true), want: inSlots("", "name"),
+		{name: "a create that changes nothing", entry: IndexEntry(3, "name", true), want: inSlots("", "name"),
 			revision: 4},
-		{name: "a drop that changes nothing", entry: FieldIndexEntry(4, org, false), want: inSlots("", "name"),
+		{name: "a drop that changes nothing", entry: IndexEntry(4, org, false), want: inSlots("", "name"),
 			revision: 5},
-		{name: "a create that it has overtaken", entry: FieldIndexEntry(4, org, true), want: inSlots("", "name"),
+		{name: "a create that it has overtaken", entry: IndexEntry(4, org, true), want: inSlots("", "name"),
 			revision: 5},
-		{name: "a revision from the future", entry: FieldIndexEntry(6, "name", false), want: inSlots("", "name"),
+		{name: "a revision from the future", entry: IndexEntry(6, "name", false), want: inSlots("", "name"),
 			revision: 5},
-		{name: "a create in the free slot", entry: FieldIndexEntry(5, "created", true),
+		{name: "a create in the free slot", entry: IndexEntry(5, "created", true),
 			want: inSlots("created", "name"), revision: 6},
-		{name: "the other kind of index", entry: IndexEntry(6, shard.EmailIndex, true),
+		{name: "the other kind of index", entry: IndexEntry(6, "email", true),
 			want: inSlots("created", "name"), revision: 7},
 	} {
 		state = after(t, state, step.entry)
@@ -81,7 +81,7 @@ func TestANinthFieldIndexIsNotCreated(t *testing.T) {
 	var names []string
 	for i := range index.MaxFields + 1 {
 		names = append(names, fmt.Sprint("attributes.k", i))
-		state = after(t, state, FieldIndexEntry(uint64(i), names[i], true))
+		state = after(t, state, IndexEntry(uint64(i), names[i], true))
 	}
 
 	if want := inSlots(names[:index.MaxFields]...); state.IndexedFields != want {
@@ -106,14 +106,13 @@ func TestTheLayoutIsFoundInAStateWithFieldIndexes(t *testing.T) {
 	}
 }
 
-func TestFirstFieldsAreEnabledOnce(t *testing.T) {
+func TestFirstFieldIndexesAreEnabledOnce(t *testing.T) {
 	n := newServiceNet(t, 3, 26)
 	restart := func(version uint64) {
 		n.most = slices.Repeat([]uint64{version}, 3)
 		for i, at := range n.nodes {
 			n.restart(i)
-			at.service.FirstIndexes = bothIndexes
-			at.service.FirstFields = []string{"attributes.org", "name"}
+			at.service.FirstIndexes = []string{"email", "group", "attributes.org", "name"}
 			at.service.Timing.RaiseAfter = msec
 		}
 	}
@@ -132,7 +131,7 @@ func TestFirstFieldsAreEnabledOnce(t *testing.T) {
 	restart(shard.FieldIndexesSince)
 	check("a new cluster", inSlots("attributes.org", "name"))
 
-	n.commit(FieldIndexEntry(4, "attributes.org", false))
+	n.commit(IndexEntry(4, "attributes.org", false))
 	check("after a drop", inSlots("", "name"))
 
 	restart(shard.FieldIndexesSince)
@@ -159,13 +158,13 @@ func TestIndexEntriesApplyOnceAndInOrder(t *testing.T) {
 		want     shard.IndexSet
 		revision uint64
 	}{
-		{name: "a create", entry: IndexEntry(0, shard.EmailIndex, true), want: email, revision: 1},
-		{name: "the other index", entry: IndexEntry(1, shard.GroupIndex, true), want: bothIndexes, revision: 2},
-		{name: "a drop", entry: IndexEntry(2, shard.EmailIndex, false), want: group, revision: 3},
-		{name: "a late copy of the create", entry: IndexEntry(0, shard.EmailIndex, true), want: group, revision: 3},
-		{name: "a drop that changes nothing", entry: IndexEntry(3, shard.EmailIndex, false), want: group, revision: 4},
-		{name: "a create that it has overtaken", entry: IndexEntry(3, shard.EmailIndex, true), want: group, revision: 4},
-		{name: "a revision from the future", entry: IndexEntry(5, shard.GroupIndex, false), want: group, revision: 4},
+		{name: "a create", entry: IndexEntry(0, "email", true), want: email, revision: 1},
+		{name: "the other index", entry: IndexEntry(1, "group", true), want: bothIndexes, revision: 2},
+		{name: "a drop", entry: IndexEntry(2, "email", false), want: group, revision: 3},
+		{name: "a late copy of the create", entry: IndexEntry(0, "email", true), want: group, revision: 3},
+		{name: "a drop that changes nothing", entry: IndexEntry(3, "email", false), want: group, revision: 4},
+		{name: "a create that it has overtaken", entry: IndexEntry(3, "email", true), want: group, revision: 4},
+		{name: "a revision from the future", entry: IndexEntry(5, "group", false), want: group, revision: 4},
 	} {
 		state = after(t, state, step.entry)
 		wantIndexes(t, step.name, state, step.want, step.revision)
@@ -193,7 +192,7 @@ func TestFirstIndexesAreEnabledOnce(t *testing.T) {
 	n.most = slices.Repeat([]uint64{shard.IndexesSince}, 3)
 	for i, at := range n.nodes {
 		n.restart(i)
-		at.service.FirstIndexes = bothIndexes
+		at.service.FirstIndexes = shard.IndexNames[:]
 	}
 	settled := func() State {
 		n.run(3*sec, nil)
@@ -202,7 +201,7 @@ func TestFirstIndexesAreEnabledOnce(t *testing.T) {
 	}
 	wantIndexes(t, "a new cluster", settled(), bothIndexes, 2)
 
-	n.commit(IndexEntry(2, shard.EmailIndex, false))
+	n.commit(IndexEntry(2, "email", false))
 	wantIndexes(t, "after a drop", settled(), shard.IndexBit(shard.GroupIndex), 3)
 
 	n.replaceStore(1)

@@ -75,7 +75,7 @@ func raiseVersion(c Service, now int64) Service {
 		c.upgradableTo = common
 		c.raiseAt = now + c.Timing.RaiseAfter
 		restarted := slices.ContainsFunc(c.State.Starts, func(s Start) bool { return s.Number > 1 })
-		forIndexes := c.FirstIndexes != 0 && c.State.Version < shard.IndexesSince
+		forIndexes := len(c.FirstIndexes) > 0 && c.State.Version < shard.IndexesSince
 		forUnique := c.FirstUnique && c.State.Version < shard.UniqueSince
 		isNew := c.Timing.RaiseNew && !restarted
 		if isNew || founding || forIndexes || forUnique {

@@ -71,6 +71,12 @@ func TestReplacedHasOnlyTheValuesThatChange(t *testing.T) {
 		t.Errorf("an update: got %s, want %s", got, want)
 	}
 
+	// An object is listed under its keys, so what they hold does not matter.
+	one := Fields{shard.NumIndexes: "attributes.orgs"}
+	if got := update(&one, `{"orgs":{"a":"member"}}`, `{"orgs":{"a":"admin"}}`).Replaced; got != `{"attributes.orgs":[]}` {
+		t.Errorf("another role: got %s, want no value", got)
+	}
+
 	// A user without a value has a record too, which a delete must remove.
 	want = `{"name":["Ada"],"attributes.org":[["a"]],"attributes.tags":[null],"updated":[5]}`
 	if got := Replaced(&fields, &before, &shard.Record{}, shard.Deleted); got != want {
