@@ -81,7 +81,8 @@ func constraintOn(constraints []shard.Constraint, field string) (isUnique, isArr
 
 // probeOf returns the query for one user whom q would select if some of its branches had : instead of =.
 func probeOf(q *ListQuery, suspects []branch) *ListQuery {
-	probe := &ListQuery{Limit: 1, Walk: true, IsSearch: true, IsGeneral: true, Filter: q.Filter}
+	probe := &ListQuery{Limit: 1, Walk: true, IsSearch: true, IsGeneral: true, Filter: q.Filter,
+		ForbidsScan: q.ForbidsScan}
 	probe.Search.Terms = slices.Clone(q.Search.Terms)
 
 	end := len(probe.Search.Terms) // the filter's terms come last

@@ -9,6 +9,7 @@ const (
 	CodeInvalidParameter     = "invalid_parameter"
 	CodeNoIndex              = "no_index"
 	CodeNoSearch             = "no_search"
+	CodeScanRefused          = "scan_refused"
 	CodeUnauthenticated      = "unauthenticated"
 	CodeForbidden            = "forbidden"
 	CodeUserNotFound         = "user_not_found"
@@ -49,6 +50,7 @@ var CodeStatuses = map[string]int{
 	CodeInvalidParameter:     http.StatusBadRequest,
 	CodeNoIndex:              http.StatusBadRequest,
 	CodeNoSearch:             http.StatusBadRequest,
+	CodeScanRefused:          http.StatusBadRequest,
 	CodeUnauthenticated:      http.StatusUnauthorized,
 	CodeForbidden:            http.StatusForbidden,
 	CodeUserNotFound:         http.StatusNotFound,

@@ -43,6 +43,7 @@ var Parameters = []Parameter{
 	{Name: "include", Kind: Option},
 	{Name: "fields", Kind: Option},
 	{Name: "strict", Kind: Option},
+	{Name: "scan", Kind: Option},
 	{Name: "q", Kind: Words},
 	{Name: anyAttribute, Kind: AttributeValue},
 	{Name: "created_after", Kind: TimeBound, Field: "created", Op: search.Greater},

@@ -30,7 +30,7 @@ type ListQuery struct {
 	IsGeneral bool // it has an Expression
 	Position  int  // the character, from 1, at which the parameter filter is invalid; 0 if it is not
 
-	ForbidsScan bool // it fails if only a scan can serve it
+	ForbidsScan bool // scan=false: it fails if only a scan can serve it
 
 	Warning    FieldError    // for WarningHeader; there is none if Detail is empty
 	strict     bool          // a warning is an error
@@ -65,7 +65,7 @@ const (
 func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []FieldError) {
 	names := SearchParametersIn(values)
 	q = ListQuery{IsSearch: names != nil, IsGeneral: IsGeneral(values), strict: values.Get("strict") == "true",
-		parameters: values, loose: loose}
+		ForbidsScan: values.Get("scan") == "false", parameters: values, loose: loose}
 
 	// The conditions that have a parameter of their own.
 	q.Filter, bad = ParseFilter(values)
@@ -102,6 +102,10 @@ func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []Fiel
 	bad = append(bad, checkStrict(&q)...)
 	bad = append(bad, parsePaging(&q)...)
 	bad = append(bad, parseCursor(&q)...)
+
+	if values.Has("scan") && !q.ForbidsScan && values.Get("scan") != "true" {
+		bad = append(bad, FieldError{"scan", "expected true or false"})
+	}
 
 	return q, bad
 }

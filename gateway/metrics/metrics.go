@@ -32,6 +32,7 @@ type Metrics struct {
 	Requests     *prometheus.CounterVec
 	Durations    *prometheus.HistogramVec
 	Scans        prometheus.Histogram
+	ScanReasons  *prometheus.CounterVec
 	NodesTouched *prometheus.HistogramVec
 	Unauthorized *prometheus.CounterVec
 	Limited      *prometheus.CounterVec
@@ -83,6 +84,8 @@ func New() Metrics {
 
 		Requests: counters("tandem_requests_total",
 			"Completed requests, by operation and status.", "operation", "status"),
+		ScanReasons: counters("tandem_scans_total",
+			"Lists and counts that needed a scan and did not refuse it, by the reason in Tandem-Scan.", "reason"),
 		Unauthorized: counters("tandem_unauthorized_total",
 			"Unauthorized requests, by status: 401 without a valid token, 403 with the wrong role.", "status"),
 		Limited: counters("tandem_limited_total",

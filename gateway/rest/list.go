@@ -75,6 +75,10 @@ func queryUsers(service *Service, c *call) response {
 		j = probeJob(service, c, probe, j.Cancel)
 	}
 	c.phases = job.Result.Phases
+	router.ExplainScan(service.Router, &job)
+	if reason := job.Result.Scan.Code; reason != "" && !q.ForbidsScan {
+		service.Metrics.ScanReasons.WithLabelValues(reason).Inc()
+	}
 
 	// Check what only the result can show.
 	if denied := forbiddenQuery(service, c, &q); denied != nil {
@@ -174,6 +178,8 @@ func queryResponse(service *Service, c *call, q *api.ListQuery, job *router.Job,
 		resp.warning = q.Warning.Field + ": " + q.Warning.Detail
 	}
 	switch {
+	case errors.Is(job.Err, router.ErrScanRefused):
+		resp = problem(api.CodeScanRefused, api.RefusedScan(result.Scan))
 	case job.Err != nil:
 		resp = queryProblem(c, q, job.Err)
 	case q.Search.Count:
@@ -204,6 +210,7 @@ func queryResponse(service *Service, c *call, q *api.ListQuery, job *router.Job,
 		}
 	}
 	resp.timing = result.Timing
+	resp.scan = api.FormatScanReason(result.Scan) // also for a scan that has failed
 
 	return resp
 }

@@ -21,8 +21,8 @@ func AllowOrigins(origins []string, next http.Handler) http.Handler {
 			http.MethodDelete},
 		AllowedHeaders: []string{"*"},
 		ExposedHeaders: []string{"Content-Location", "ETag", "Link", "Location", "Preference-Applied", "Retry-After",
-			"Tandem-Disconnected", "Tandem-Incarnation", "Tandem-Nodes-Touched", "Tandem-Read-From", "Tandem-Shards",
-			"Tandem-Source", "Tandem-Stamp", "Tandem-Warning", "X-Request-Id", "X-Total-Count"},
+			"Tandem-Disconnected", "Tandem-Incarnation", "Tandem-Nodes-Touched", "Tandem-Read-From", "Tandem-Scan",
+			"Tandem-Shards", "Tandem-Source", "Tandem-Stamp", "Tandem-Warning", "X-Request-Id", "X-Total-Count"},
 		MaxAge:             int(time.Hour / time.Second),
 		OptionsPassthrough: true, // pass preflight requests on to serveOptions
 	}).Handler(next)

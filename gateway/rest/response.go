@@ -51,6 +51,7 @@ type response struct {
 	unique          string // Tandem-Unique
 	indexed         string // Tandem-Indexed
 	source          string // Tandem-Source
+	scan            string // Tandem-Scan
 	stamp           string // Tandem-Stamp
 	warning         string // Tandem-Warning
 
@@ -88,6 +89,7 @@ var headerNames = [...]string{
 	"Retry-After", "Cache-Control", "Content-Length", "Content-Encoding", "Accept-Patch",
 	"Preference-Applied", "WWW-Authenticate", "WWW-Authenticate", "Vary", api.ReadFromHeader,
 	api.DisconnectedHeader, api.UniqueHeader, api.IndexedHeader, api.SourceHeader, api.StampHeader, api.WarningHeader,
+	api.ScanHeader,
 }
 
 // writeResponse sends a response. If it has a reservation, the caller must send the body with writePaced.
@@ -148,6 +150,7 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 		retry, cache, length, encoding, resp.acceptPatch,
 		preference, resp.challenge, basic, vary, resp.readFrom,
 		resp.disconnected, resp.unique, resp.indexed, resp.source, resp.stamp, resp.warning,
+		resp.scan,
 	}
 	front.WriteResponse(w, resp.status, headerNames[:], values[:], resp.body, resp.reservation != nil)
 }

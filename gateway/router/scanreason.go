@@ -2,14 +2,159 @@ package router
 
 import (
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 
 	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/shard/index"
+	"tandem/shard/search"
 )
 
-// ExplainScan sets Result.Scan of a finished job that has scanned, or has refused to. It reads the source and rest of
-// the job's last plan, and its indexFailure.
-func ExplainScan(_ *Router, j *Job) {
-	if j.plan.source == FromScan && errors.Is(j.indexFailure, errUnranked) {
-		j.Result.Scan = api.ScanReason{Code: "missing_values", Detail: errUnranked.Error()}
+// ExplainScan sets Result.Scan of a finished job that has scanned, or has refused to.
+//
+// The reason depends on the indexes of no other fields than the query's, and names only those. So whoever may run the
+// query may see it, also if an attribute is private.
+func ExplainScan(router *Router, j *Job) {
+	if j.plan.source != FromScan || j.plan.refusal == ErrLargeFilter {
+		return
 	}
+	indexed := router.Views.Load().Indexed.Names
+	q := j.plan.rest
+
+	// After an index has proved too broad, only one that does not exist yet can help. Nodes do not announce those on
+	// email and group, so either may exist.
+	isBroad := errors.Is(j.indexFailure, ErrTooMany)
+	var fields []string
+	for _, field := range fieldsOf(&q) {
+		name := indexName(field)
+		isValid := index.CheckNames([]string{name}) == nil && index.TermField(name) == field
+		mayExist := slices.Contains(indexed, name) || !index.IsField(name)
+		if isValid && !(isBroad && mayExist) {
+			fields = append(fields, field)
+		}
+	}
+
+	var serving []string
+	if field := search.ChooseIndex(&q, fields); field != "" {
+		serving = []string{field}
+	}
+
+	var needs neededIndexes
+	for _, field := range serving {
+		switch name := indexName(field); {
+		case !index.IsField(name):
+			needs.builtIn = append(needs.builtIn, name)
+		case slices.Contains(indexed, name):
+			needs.existing = append(needs.existing, name)
+		default:
+			needs.missing = append(needs.missing, name)
+		}
+	}
+	needs.exceedLimit = len(indexed)+len(needs.missing) > index.MaxFields
+
+	j.Result.Scan = scanReason(&q, j.indexFailure, &needs)
+}
+
+// neededIndexes has the names of some indexes that together can serve a query.
+type neededIndexes struct {
+	existing, missing []string // field indexes
+	builtIn           []string // email and group
+	exceedLimit       bool     // the cluster has no room for the missing ones
+}
+
+// fieldsOf returns the fields, as in a term, whose index might serve a query.
+func fieldsOf(q *search.Query) []string {
+	var fields []string
+	for i, t := range q.Terms {
+		if last := strings.LastIndex(t.Field, betweenKeys); last >= 0 && t.Op == search.Present {
+			fields = append(fields, t.Field[:last+1]) // an object's index has its keys
+		}
+
+		// The filter a:b also tests for the key a.b, in a second term. That field would reveal the value b.
+		if isValue := i > 0 && q.Terms[i-1].Op&^search.Caseless == search.Has; !isValue {
+			fields = append(fields, t.Field)
+		}
+	}
+	fields = append(fields, q.Order)
+	slices.Sort(fields)
+
+	return slices.Compact(fields)
+}
+
+// betweenKeys joins two keys in a search.Path.
+const betweenKeys = "\"\n\""
+
+// indexName is the inverse of index.TermField. For a field that can have no index, it is only fit for display.
+func indexName(field string) string {
+	if !strings.HasPrefix(field, `"`) {
+		return field
+	}
+
+	return shard.AttributePrefix + strings.ReplaceAll(field[1:len(field)-1], betweenKeys, ".")
+}
+
+// scanReason chooses the reason for a scan. failure is Job.indexFailure.
+func scanReason(q *search.Query, failure error, needs *neededIndexes) api.ScanReason {
+	const tooBroad = "its indexes narrow it down too little, so a scan is cheaper"
+	canCreate := needs.missing != nil && !needs.exceedLimit
+	lacksBuiltIn := needs.builtIn != nil && errors.Is(failure, ErrNoIndex)
+
+	var code, detail string
+	switch {
+	case errors.Is(failure, errUnranked):
+		code = api.ScanMissingValues
+		detail = fmt.Sprintf("the list has reached the users without a value in %s; to leave them out, add the "+
+			"condition %[1]s:*", indexName(q.Order))
+
+	case errors.Is(failure, ErrTooMany) && canCreate:
+		code, detail = api.ScanTooBroad, tooBroad+"; "+indexesOn(needs.missing)+" may help"
+	case errors.Is(failure, ErrTooMany):
+		code, detail = api.ScanTooBroad, tooBroad
+
+	// Before any advice to create an index, because the one that is on its way may suffice.
+	case errors.Is(failure, ErrBackfilling):
+		code, detail = api.ScanIndexNotReady, "its index is still being built"
+	case errors.Is(failure, ErrNoSearch):
+		code, detail = api.ScanIndexNotReady, "a node needs an upgrade to use an index for it"
+
+	case canCreate && needs.builtIn != nil:
+		code = api.ScanMissingIndex
+		detail = indexesOn(needs.missing) + " would serve it, if the cluster also has " + indexesOn(needs.builtIn)
+	case canCreate:
+		code, detail = api.ScanMissingIndex, indexesOn(needs.missing)+" would serve it"
+	case needs.missing != nil:
+		code = api.ScanIndexLimit
+		detail = "it lacks " + indexesOn(needs.missing) + ", but " + index.ErrTooManyFields.Error()
+	case lacksBuiltIn && len(needs.builtIn) > 1:
+		code, detail = api.ScanMissingIndex, "it needs "+indexesOn(needs.builtIn)+", and lacks at least one"
+	case lacksBuiltIn:
+		code, detail = api.ScanMissingIndex, indexesOn(needs.builtIn)+" would serve it"
+	case needs.existing != nil && failure != nil:
+		code, detail = api.ScanIndexNotReady, "a node does not have its index yet"
+
+	case slices.ContainsFunc(q.Terms, isDottedParameter):
+		code = api.ScanNotIndexable
+		detail = "no index serves a parameter such as attributes.a.b, which also tests the top-level key a.b; " +
+			"write the condition as a filter"
+	default:
+		code = api.ScanNotIndexable
+		detail = "no index can serve it; for example, none serves words, !=, NOT, ends_with or a field that ignores case"
+	}
+
+	return api.ScanReason{Code: code, Detail: detail}
+}
+
+func indexesOn(names []string) string {
+	if len(names) == 1 {
+		return "an index on " + names[0]
+	}
+
+	return "indexes on " + strings.Join(names, " and ")
+}
+
+// isDottedParameter reports whether a term is from a simple parameter such as attributes.a.b.
+func isDottedParameter(t search.Term) bool {
+	return (t.Op == search.HasText || t.Op == search.HasLooseText) && strings.Contains(t.Field, betweenKeys)
 }
