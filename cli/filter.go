@@ -73,6 +73,36 @@ func showingWarnings(gateway httpapi.Client, log io.Writer) httpapi.Client {
 	})
 }
 
+// scanFlags are the flags of a list and a count about scans.
+type scanFlags struct {
+	NoScan bool `help:"Fail instead of scanning all users, and say which index would serve the query." env:"-"`
+}
+
+// withScanFlags adds the parameter of the flags to a query.
+func withScanFlags(query url.Values, flags scanFlags) url.Values {
+	if flags.NoScan {
+		query.Set("scan", "false")
+	}
+
+	return query
+}
+
+// showingSources returns a client that prints what serves a query with a condition or an order, and again if a later
+// page has another source. Only one goroutine may use it.
+func showingSources(gateway httpapi.Client, log io.Writer) httpapi.Client {
+	shown := map[string]bool{"shards": true}
+
+	return httpapi.WithSources(gateway, func(source string, scan api.ScanReason) {
+		if scan.Code != "" {
+			source += " (" + scan.Code + "): " + scan.Detail
+		}
+		if !shown[source] {
+			fmt.Fprintln(log, "source:", printable(source))
+		}
+		shown[source] = true
+	})
+}
+
 // scans reports whether any filter needs a scan.
 func (flags searchFlags) scans() bool { return api.SearchParametersIn(searchQuery(flags)) != nil }
 

@@ -243,3 +243,33 @@ func TestGetByEmail(t *testing.T) {
 	get(exitConflict, "user list --email 'twin@example.org'", "twin@example.org")
 	expectUsageError(t, "user get EMAIL", "user", "delete", "a+b@example.org", "--gateway", r.URL)
 }
+
+func TestListAndCountShowTheirSourceAndMayRefuseAScan(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+	r.store.Fill(1001) // two pages
+	const reason = "(missing_index): an index on created would serve it\n"
+
+	for _, verb := range []string{"list", "count"} {
+		for args, want := range map[string]string{
+			"--no-scan":                         "",
+			"--filter=id=a --no-scan":           "source: unique\n",
+			"--filter=created<2100-01-01":       "source: scan " + reason,
+			"--created-after=1970-01-02 -ojson": "source: scan " + reason,
+		} {
+			code, out, log := runUser(r.URL, append([]string{verb}, strings.Fields(args)...)...)
+			if code != 0 || log != want || strings.Contains(out, "source") {
+				t.Errorf("%s %s: exit code %d with the log %q, want %q", verb, args, code, log, want)
+			}
+		}
+
+		code, out, log := runUser(r.URL, verb, "--filter=created<2100-01-01", "--no-scan")
+		if code != command.Failed || out != "" || !strings.HasSuffix(log, reason) {
+			t.Errorf("%s with --no-scan: exit code %d:\n%s%s", verb, code, out, log)
+		}
+	}
+
+	if code, _, log := runUser(r.URL, "list", "a", "--no-scan"); code != 0 {
+		t.Errorf("ids with --no-scan: exit code %d: %s", code, log)
+	}
+}

@@ -273,11 +273,15 @@ func (flags deleteFlags) Run(std command.Streams, user *userCommands, gateway ht
 }
 
 // countFlags are the flags of "tandem user count".
-type countFlags struct{ searchFlags }
+type countFlags struct {
+	searchFlags
+	scanFlags
+}
 
 // Run runs "tandem user count".
 func (flags countFlags) Run(std command.Streams, user *userCommands, gateway httpapi.Client) error {
-	count, err := httpapi.CountUsers(showingWarnings(gateway, std.Log), searchQuery(flags.searchFlags))
+	gateway = showingSources(showingWarnings(gateway, std.Log), std.Log)
+	count, err := httpapi.CountUsers(gateway, withScanFlags(searchQuery(flags.searchFlags), flags.scanFlags))
 	if err != nil {
 		return requestFailure(err)
 	}

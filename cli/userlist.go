@@ -28,6 +28,7 @@ type listFlags struct {
 	OrderBy    exactText `help:"Sort by one field, such as name, 'created desc' or attributes.address.city." placeholder:"FIELD" env:"-"`
 	Fields     exactText `help:"Show only these fields, such as id,created,attributes.plan. Each is a column of the table." placeholder:"LIST" env:"-"`
 	searchFlags
+	scanFlags
 }
 
 // maxNamed is the API's limit on the ids in one request.
@@ -75,7 +76,7 @@ func (flags listFlags) Run(std command.Streams, user *userCommands, gateway http
 	var widths []int
 	listed := 0
 	columns := userColumns(string(flags.Fields), user.Meta, flags.Attributes)
-	gateway = showingWarnings(gateway, std.Log)
+	gateway = showingSources(showingWarnings(gateway, std.Log), std.Log)
 
 	for at := startOfList(flags); at.left > 0; {
 		users, next, err := httpapi.ReadUsers(gateway, pageQuery(flags, at))
@@ -157,6 +158,7 @@ func pageQuery(flags listFlags, at listPosition) url.Values {
 		for _, id := range at.ids[:min(len(at.ids), maxNamed)] {
 			query.Add("id", string(id))
 		}
+		return query // it never scans, and the gateway takes no parameter about that
 	case at.offset > 0:
 		query.Set("offset", strconv.FormatInt(at.offset, 10))
 		query.Set("limit", limit)
@@ -165,7 +167,7 @@ func pageQuery(flags listFlags, at listPosition) url.Values {
 		query.Set("limit", limit)
 	}
 
-	return query
+	return withScanFlags(query, flags.scanFlags)
 }
 
 // advance returns the position after a page. Only the first page uses an offset. Later pages use cursors, which

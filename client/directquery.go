@@ -75,12 +75,17 @@ func (t directTransport) query(ctx context.Context, values url.Values, count boo
 	if bad := api.CheckPage(&q, job.Result.Users); bad != nil {
 		return Page{}, 0, invalidFields(bad...)
 	}
+	router.ExplainScan(r, &job)
 	if job.Err == nil {
 		users := make([]User, len(job.Result.Users))
 		for i := range users {
 			users[i] = userFromRecord(&job.Result.Users[i], include)
 		}
-		return Page{users, job.Result.Next}, int(job.Result.Total), nil
+		source := sourceOf(string(job.Result.Source), job.Result.Scan)
+		return Page{users, job.Result.Next, source}, int(job.Result.Total), nil
+	}
+	if errors.Is(job.Err, router.ErrScanRefused) {
+		return Page{}, 0, Error{Class: ErrScanRefused, Detail: api.RefusedScan(job.Result.Scan)}
 	}
 	if router.IsFinal(job.Err) || errors.Is(job.Err, router.ErrEmptyValue) || errors.Is(job.Err, router.ErrLargeFilter) {
 		return Page{}, 0, invalid("%v", job.Err)

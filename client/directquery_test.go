@@ -63,3 +63,27 @@ func TestDirectLookupWaitsForItsIndexOrConstraint(t *testing.T) {
 		})
 	}
 }
+
+func TestDirectQueryHasItsSourceAndMayRefuseAScan(t *testing.T) {
+	t.Parallel()
+	store, _, members := fake.StartCluster(t)
+	c := connectToFakes(t, store, func() any { return members })
+
+	for filter, want := range map[string]Source{
+		"":       {Kind: "shards"},
+		"id=a":   {Kind: "unique"},
+		"name=a": {"scan", "missing_index", "an index on name would serve it"},
+	} {
+		if page, err := c.Page(t.Context(), Query{Filter: filter}); err != nil || page.Source != want {
+			t.Errorf("a page of %q: got %+v and %v, want %+v", filter, page.Source, err, want)
+		}
+		if _, got, err := c.CountWithSource(t.Context(), Query{Filter: filter}); err != nil || got != want {
+			t.Errorf("a count of %q: got %+v and %v, want %+v", filter, got, err, want)
+		}
+	}
+
+	_, err := c.Count(t.Context(), Query{Filter: "name=a", NoScan: true})
+	if !errors.Is(err, ErrScanRefused) || !strings.Contains(err.Error(), "(missing_index): an index on name") {
+		t.Errorf("with NoScan: got %v", err)
+	}
+}

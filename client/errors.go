@@ -29,6 +29,9 @@ var (
 	// ErrInvalid means that a user, a query or a setting is invalid, or that a query needs an index that is missing.
 	ErrInvalid = errors.New("invalid request")
 
+	// ErrScanRefused means that a query with NoScan needs a scan. The error's detail says why.
+	ErrScanRefused = errors.New("scan refused")
+
 	// ErrDenied means that a gateway rejected the token, or that its role is too low.
 	ErrDenied = errors.New("access denied")
 
@@ -133,6 +136,8 @@ func publicError(ctx, life context.Context, err error) error {
 	switch {
 	case problem.Code == api.CodeNotUnique:
 		e.Class = ErrNotUnique
+	case problem.Code == api.CodeScanRefused:
+		e.Class = ErrScanRefused
 	case e.Class == ErrPreconditionFailed:
 		e.Detail = "the user has changed, or does not exist" // the gateway explains it in terms of HTTP headers
 	case e.Class != nil:

@@ -48,12 +48,28 @@ type Query struct {
 	// Strict refuses a Filter or OrderBy that probably does not mean what was meant, such as `group=7 OR 8`, with
 	// ErrInvalid. Args may have any text.
 	Strict bool
+
+	// NoScan fails with ErrScanRefused instead of scanning. A gateway before v0.9.0 rejects it with ErrInvalid.
+	NoScan bool
 }
 
 // Page is a part of a list.
 type Page struct {
 	Users []User
 	Next  string // the Query.Cursor of the next page; "" after the last
+
+	Source Source
+}
+
+// Source says what has served a page or a count. A gateway of an earlier release leaves some or all of it empty.
+type Source struct {
+	Kind   string // "unique", "index", "shards" or "scan"
+	Reason string // the stable code of the reason for a scan, such as "missing_index"; "" for the other kinds
+	Detail string // that reason for people, with any index that would serve the query; its wording may change
+}
+
+func sourceOf(kind string, scan api.ScanReason) Source {
+	return Source{Kind: kind, Reason: scan.Code, Detail: scan.Detail}
 }
 
 // List iterates over the users that a query selects, fetching them page by page. An error is the last element.
@@ -143,14 +159,21 @@ func (c Client) Search(ctx context.Context, text string) iter.Seq2[User, error] 
 
 // Count returns the number of users that a query selects.
 func (c Client) Count(ctx context.Context, q Query) (int, error) {
+	n, _, err := c.CountWithSource(ctx, q)
+
+	return n, err
+}
+
+// CountWithSource is like [Client.Count], and also says what has served the count.
+func (c Client) CountWithSource(ctx context.Context, q Query) (int, Source, error) {
 	filter, err := filterOf(q)
 	if err != nil {
-		return 0, err
+		return 0, Source{}, err
 	}
 
-	_, n, err := c.transport.query(ctx, filter, wantCount)
+	page, n, err := c.transport.query(ctx, filter, wantCount)
 
-	return n, publicError(ctx, c.life, err)
+	return n, page.Source, publicError(ctx, c.life, err)
 }
 
 // GetByEmail returns the user with an email. It fails with [ErrNotFound] if there is none or the email is empty, and
@@ -237,6 +260,9 @@ func filterOf(q Query) (url.Values, error) {
 	}
 	if q.Strict {
 		values.Set("strict", "true")
+	}
+	if q.NoScan {
+		values.Set("scan", "false")
 	}
 	if q.Email != "" {
 		values.Set("email", q.Email)

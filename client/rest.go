@@ -151,10 +151,13 @@ func (t restTransport) query(ctx context.Context, values url.Values, count bool)
 	call, release := untilClosed(ctx, t)
 	defer release()
 
-	gateway := httpapi.WithContext(call, t.any)
+	var source Source
+	gateway := httpapi.WithSources(httpapi.WithContext(call, t.any), func(kind string, scan api.ScanReason) {
+		source = sourceOf(kind, scan)
+	})
 	if count {
 		n, err := httpapi.CountUsers(gateway, values)
-		return Page{}, int(n), err
+		return Page{Source: source}, int(n), err
 	}
 
 	page, next, err := httpapi.ReadUsers(gateway, values)
@@ -163,7 +166,7 @@ func (t restTransport) query(ctx context.Context, values url.Values, count bool)
 		users[i] = userFromJSON(user, user.Meta)
 	}
 
-	return Page{users, next}, 0, err
+	return Page{users, next, source}, 0, err
 }
 
 // feed yields only batches that have a checkpoint, and logs the interruptions between them.

@@ -236,3 +236,37 @@ func TestATokenFromAPipeGoesToEveryGateway(t *testing.T) {
 		}
 	}
 }
+
+func TestAQueryHasItsSource(t *testing.T) {
+	scanned := func(body string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Tandem-Source", "scan")
+			w.Header().Set("Tandem-Scan", "missing_index; an index on attributes.%C3%A5r would serve it")
+			fmt.Fprint(w, body)
+		}
+	}
+	c, _ := scripted(t, 1, Options{}, scanned("[]"), scanned(`{"count":3}`))
+	want := Source{"scan", "missing_index", "an index on attributes.år would serve it"}
+
+	if page, err := c.Page(t.Context(), Query{}); err != nil || page.Source != want {
+		t.Errorf("a page: got %+v and %v", page.Source, err)
+	}
+	if n, got, err := c.CountWithSource(t.Context(), Query{}); err != nil || n != 3 || got != want {
+		t.Errorf("a count: got %d, %+v and %v", n, got, err)
+	}
+}
+
+func TestARefusedScanIsNotRepeated(t *testing.T) {
+	const earlierGateway = `{"detail":"invalid","code":"invalid_parameter",` +
+		`"errors":[{"field":"scan","detail":"unknown parameter"}]}`
+
+	for body, want := range map[string]error{
+		`{"detail":"why","code":"scan_refused"}`: ErrScanRefused,
+		earlierGateway:                           ErrInvalid,
+	} {
+		c, _ := scripted(t, 2, Options{}, respond(http.StatusBadRequest, "", body))
+		if _, err := c.Page(t.Context(), Query{Filter: "name=a", NoScan: true}); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", body, err, want)
+		}
+	}
+}

@@ -122,6 +122,7 @@ func checkFilters(b browser) {
 	}
 	b.find("attributes.verified!=True")
 	b.says("warning", "true")
+	b.says("source", "This query scans: no index can serve it")
 	b.shoot("table-warning")
 	b.find(`attributes."town, home":* AND name!="attributes.other"`)
 	b.says("list", `New "York" & Co`)
@@ -136,6 +137,10 @@ func checkFilters(b browser) {
 	b.says("page", "No users match")
 	b.shows("#warning:not(:empty)", false)
 	b.shows("#bulk", false)
+	b.find(`attributes."år"=1`)
+	b.says("source", "an index on attributes.år would serve it")
+	b.find("id=777")
+	b.says("source", "Found by lookups")
 	b.find("Oslo")
 	b.says("searched", "Searched in name and email, and whole values of id.")
 

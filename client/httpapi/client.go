@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"tandem/gateway/api"
 )
 
 // Flags specify how to reach a gateway.
@@ -41,7 +43,9 @@ type Client struct {
 	private  bool      // see WithPrivate
 	patient  bool      // retry even if no gateway accepts a connection, which otherwise suggests a wrong URL
 	ctx      context.Context
-	warn     func(string) // see WithWarnings; may be nil
+
+	warn       func(string)                 // see WithWarnings; may be nil
+	noteSource func(string, api.ScanReason) // see WithSources; may be nil
 
 	lateTimeout time.Duration // see WithLateTimeout
 

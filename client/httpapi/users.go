@@ -42,7 +42,18 @@ func WithWarnings(c Client, warn func(text string)) Client {
 	return c
 }
 
-func reportWarning(c Client, got reply) {
+// WithSources returns a client that calls note for each page or count whose gateway says what has served it.
+func WithSources(c Client, note func(source string, scan api.ScanReason)) Client {
+	c.noteSource = note
+
+	return c
+}
+
+// reportHeaders passes on what a gateway says about a query.
+func reportHeaders(c Client, got reply) {
+	if source := got.header.Get(api.SourceHeader); source != "" && c.noteSource != nil {
+		c.noteSource(source, api.ParseScanReason(got.header.Get(api.ScanHeader)))
+	}
 	if text := got.header.Get(api.WarningHeader); text != "" && c.warn != nil {
 		c.warn(text)
 	}
@@ -78,7 +89,7 @@ func ListUsers(c Client, query url.Values) (page Page, err error) {
 		return page, err
 	}
 
-	reportWarning(c, got)
+	reportHeaders(c, got)
 	page.Total, _ = strconv.Atoi(got.header.Get("X-Total-Count"))
 	page.Next, err = decodePage(got, &page.Users)
 
@@ -90,7 +101,7 @@ func ListUsers(c Client, query url.Values) (page Page, err error) {
 func ReadUsers(c Client, query url.Values) (users []api.User, next string, err error) {
 	got, err := send(c, request{method: http.MethodGet, path: usersURL(c, "", query), mayScan: api.IsGeneral(query)})
 	if err == nil {
-		reportWarning(c, got)
+		reportHeaders(c, got)
 		next, err = decodePage(got, &users)
 	}
 
@@ -176,7 +187,7 @@ func CountUsers(c Client, filter url.Values) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	reportWarning(c, answer)
+	reportHeaders(c, answer)
 
 	var result struct {
 		Count *uint64 `json:"count"`

@@ -55,19 +55,27 @@ const repeated = async (method, path, options) => {
 };
 const read = (path, signal) => repeated('GET', path, {signal});
 
+// sourceOf says what has served a query with a condition or an order, and why if that was a scan.
+const sourceOf = headers => {
+  const reason = headers.get('Tandem-Scan')?.replace(/^\w+; /, '');
+  if (reason) return `This query scans: ${decodeURIComponent(reason)}.`;
+  return {unique: 'Found by lookups.', index: 'Found by an index.'}[headers.get('Tandem-Source')] ?? '';
+};
+
 // readUsers returns the wanted number of users after a cursor, or all that are left, and the next cursor. That is null
 // at the end. It may need several requests, because a gateway limits its pages.
 export const readUsers = async (parameters, cursor, wanted, signal) => {
   const users = [];
-  let warning = '';
+  let warning = '', source = '';
   while (cursor !== null && users.length < wanted) {
     const query = queryOf({...parameters, limit: Math.min(wanted - users.length, maxLimit)});
     const {body, headers} = await read(`${query}&after=${encodeURIComponent(cursor)}`, signal);
     users.push(...body.map(userOf));
     warning = headers.get('Tandem-Warning') ?? warning;
+    source = sourceOf(headers);
     cursor = new URLSearchParams(headers.get('Link')?.match(/<[^>?]*(\?[^>]*)>; rel="next"/)?.[1]).get('after');
   }
-  return {users, next: cursor, warning};
+  return {users, next: cursor, warning, source};
 };
 
 export const countUsers = async (filter, signal) => plain((await read('count' + queryOf({filter}), signal)).body).count;

@@ -89,11 +89,11 @@ const readPage = async (view, cursors, signal) => {
   const {filter, first, searched} = await state.search, query = {filter, order_by: view.order};
   const known = cursors.slice(0, view.page).findLastIndex(cursor => typeof cursor === 'string');
   const skipped = await readUsers({...query, fields: 'id'}, cursors[known], (view.page - 1 - known) * pageSize, signal);
-  const {users, next, warning} = await readUsers({...query, include: 'meta'}, skipped.next, pageSize, signal);
+  const {users, next, warning, source} = await readUsers({...query, include: 'meta'}, skipped.next, pageSize, signal);
   const hasTop = first && view.page === 1 && !view.order;
   const top = hasTop ? (await readUsers({filter: first, include: 'meta'}, '', pageSize, signal)).users : [];
   if (users.length > 0 || view.page === 1) {
-    return {page: view.page, users, top, start: skipped.next, next, warning, filter, searched};
+    return {page: view.page, users, top, start: skipped.next, next, warning, source, filter, searched};
   }
   return readPage({...view, page: Math.max(1, known + Math.ceil(skipped.users.length / pageSize))}, cursors, signal);
 };
@@ -105,12 +105,13 @@ const loadPage = async created => {
   clearFilterError();
   say('');
   warn('');
+  setText('source', '');
   showSearched('');
   $('bulk').hidden = true;
   select([]);
   showPager();
 
-  const {page, users = [], top = [], start, next, warning = '', filter, searched, error} =
+  const {page, users = [], top = [], start, next, warning = '', source = '', filter, searched, error} =
     await readPage(state.view, state.cursors, signal).catch(error => ({error}));
   if (signal.aborted) return;
   state.users = [...new Map([created ?? [], top, users].flat().map(user => [user.id, user])).values()];
@@ -128,6 +129,7 @@ const loadPage = async created => {
     else showCommands(filter, session.mayWrite);
   }
   warn(warning);
+  setText('source', source);
   select([]); // a row that was selected while loading showed an older version
   showUsers();
   showPager();
