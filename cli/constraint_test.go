@@ -74,8 +74,9 @@ func TestIndexNamesAreChecked(t *testing.T) {
 		err  error
 		want string
 	}{
-		{indexCreateFlags{Name: "attributes.address.city"}.Validate(), "top-level"},
-		{indexDropFlags{Name: "attributes.login+each"}.Validate(), "top-level"},
+		{indexCreateFlags{Name: "attributes.address.city", Unique: true}.Validate(), "top-level"},
+		{indexCreateFlags{Name: "attributes.address."}.Validate(), "a key, or a path"},
+		{indexDropFlags{Name: "attributes.login+each"}.Validate(), "a key, or a path"},
 		{indexCreateFlags{Name: "group", Unique: true}.Validate(), "expected email or attributes.KEY"},
 		{indexCreateFlags{Name: "id"}.Validate(), "found by its id"},
 		{indexCreateFlags{Name: "org"}.Validate(), `such as "attributes.org"`},

@@ -91,7 +91,7 @@ func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
 
 // indexCreateFlags are the flags of "tandem index create".
 type indexCreateFlags struct {
-	Name   string `arg:"" help:"The field: email, group, name, created, updated or attributes.KEY. With --unique: email or attributes.KEY." complete:"email,group,name,created,updated"`
+	Name   string `arg:"" help:"The field: email, group, name, created, updated or attributes.KEY, which may be nested as in attributes.address.city. With --unique: email or attributes.KEY." complete:"email,group,name,created,updated"`
 	Unique bool   `help:"Instead of an index, create a constraint that refuses duplicates, and list the existing ones." env:"-"`
 	Force  bool   `help:"Create the index even if users and indexes then take more than twice the users' JSON. With --unique: remove the field's options." env:"-"`
 	DryRun bool   `help:"Show the projected space, and change nothing." xor:"mode" env:"-"`
@@ -136,9 +136,9 @@ func (flags indexCreateFlags) Run(out printer, gateway httpapi.Client) error {
 		err = createIndex(out, gateway, flags)
 	}
 
-	key, isAttribute := strings.CutPrefix(flags.Name, shard.AttributePrefix)
+	path, isAttribute := strings.CutPrefix(flags.Name, shard.AttributePrefix)
 	if err == nil && isAttribute && !flags.Unique {
-		noteUnused(gateway, key, out.Log)
+		noteUnused(gateway, out.Log, strings.Split(path, ".")...)
 	}
 	if err == nil && makesIndexRedundant(gateway, name) {
 		fmt.Fprintln(out.Log, "note: the index email is redundant once unique emails are verified; "+
@@ -235,7 +235,7 @@ func warnOfSpace(out printer, p *api.IndexProjection) {
 
 // indexDropFlags are the flags of "tandem index drop".
 type indexDropFlags struct {
-	Name   string `arg:"" help:"The field: email, group, name, created, updated or attributes.KEY. With --unique: email or attributes.KEY." complete:"email,group,name,created,updated"`
+	Name   string `arg:"" help:"The field: email, group, name, created, updated or attributes.KEY, which may be nested as in attributes.address.city. With --unique: email or attributes.KEY." complete:"email,group,name,created,updated"`
 	Unique bool   `help:"Drop the unique constraint on the field, and leave its index as it is." env:"-"`
 	waitFlags
 }

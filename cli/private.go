@@ -93,7 +93,7 @@ func (flags privateChangeFlags) Run(out printer, gateway httpapi.Client, parsed 
 		fmt.Fprintf(out.Log, "warning: this hides only attributes.%s; every reader still sees the field %s, which cannot "+
 			"be private\n", key, strings.ToLower(key))
 	} else if adds {
-		noteUnused(gateway, key, out.Log)
+		noteUnused(gateway, out.Log, key)
 	}
 
 	return err
@@ -102,13 +102,19 @@ func (flags privateChangeFlags) Run(out printer, gateway httpapi.Client, parsed 
 // unusedTimeout bounds the scan of noteUnused, which only gives advice.
 const unusedTimeout = 5 * time.Second
 
-// noteUnused says if no user has an attribute. That is no error, because a key is best marked before its first use.
-func noteUnused(gateway httpapi.Client, key string, log io.Writer) {
+// noteUnused says if no user has the attribute under a path of keys. That is no error, because a key is best marked
+// before its first use.
+func noteUnused(gateway httpapi.Client, log io.Writer, path ...string) {
 	ctx, cancel := context.WithTimeout(context.Background(), unusedTimeout)
 	defer cancel()
 
-	quoted, _ := json.Marshal(key) // cannot fail for a string
-	query := url.Values{"filter": {fmt.Sprintf("attributes.%s:*", quoted)}, "limit": {"1"}, "fields": {"id"}}
+	field := "attributes"
+	for _, key := range path {
+		quoted, _ := json.Marshal(key) // cannot fail for a string
+		field += "." + string(quoted)
+	}
+	query := url.Values{"filter": {field + ":*"}, "limit": {"1"}, "fields": {"id"}}
+	key := strings.Join(path, ".")
 
 	switch page, err := httpapi.ListUsers(httpapi.WithContext(ctx, gateway), query); {
 	case err != nil:

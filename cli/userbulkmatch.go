@@ -62,7 +62,7 @@ func newFilterCheck(gateway httpapi.Client, job *bulkJob, log io.Writer) (filter
 	change := job.write.User
 	excluded, required := expectedKeys(job.conditions, change)
 	for _, key := range required {
-		noteUnused(gateway, key, log)
+		noteUnused(gateway, log, key)
 	}
 
 	var err error

@@ -46,8 +46,8 @@ func TestIndexCommands(t *testing.T) {
 		{"INDEX CREATE", "INDEX CREATE takes 1 argument"},
 		{"INDEX CREATE id", "found by its id"},
 		{"INDEX CREATE org", "expected email, group, name, created, updated or attributes.KEY"},
-		{"INDEX CREATE attributes.a.b", "expected the key of a top-level attribute"},
-		{"INDEX DROP attributes.", "expected the key of a top-level attribute"},
+		{"INDEX CREATE attributes.a..b", "expected a key, or a path"},
+		{"INDEX DROP attributes.", "expected a key, or a path"},
 		{"INDEX ESTIMATE attributes.a:unique", "with --unique"},
 		{"INDEX ESTIMATE", "INDEX ESTIMATE takes 1 argument"},
 		{"INDEX ESTIMATE created", `"indexes":{"created":0,"email":0,"group":0}}`},
@@ -99,7 +99,7 @@ func startWithFieldIndexes(t *testing.T) *bus.Wiring {
 	node := startCluster(t)[0]
 	eventually(t, "the directory has the format for field indexes", func() bool {
 		identity, err := store.ReadIdentity(node.DB)
-		return err == nil && identity.Format == store.FieldIndexFormat
+		return err == nil && identity.Format == store.SparseIndexFormat
 	})
 
 	return node

@@ -290,7 +290,9 @@
 //	                        0 is reserved for an empty email, so a hash of 0 is sent as 1
 //	replaced                since version 9: [entry values …], likewise for the other indexes that the leader knew.
 //	                        values is a JSON object as a string, such as {"attributes.org":["acme"],"name":[]}. Each
-//	                        array has the old value, or null for none. It may be empty if the records stay
+//	                        array has the old value, or null for none. It may be empty if the records stay.
+//	                        For a nested attribute whose path passes through an array, the old value is an array of
+//	                        the members at the path's end
 //	indexed indexrevision   since version 9: [name name …], the cluster's indexes other than email and group; and an
 //	                        unsigned integer that increases with each change of an index
 //	index                   since version 9: a field as in a term, whose index must serve the search, or "" for a scan.

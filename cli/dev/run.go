@@ -25,7 +25,7 @@ const maxRestart = 24 * time.Hour
 
 // Flags are the flags that "tandem dev" and "bench cluster" share, with the same environment variables.
 type Flags struct {
-	Indexes        *string       `help:"Indexes that a new cluster starts with, comma-separated: email, group, name, created, updated, attributes.KEY, email:unique or attributes.KEY:unique. Options go before the colon: attributes.KEY+each+ignore-case+per-group:unique." placeholder:"NAMES" env:"TANDEM_BENCH_INDEXES"`
+	Indexes        *string       `help:"Indexes that a new cluster starts with, comma-separated: email, group, name, created, updated, attributes.KEY, attributes.KEY.KEY, email:unique or attributes.KEY:unique. Options go before the colon: attributes.KEY+each+ignore-case+per-group:unique." placeholder:"NAMES" env:"TANDEM_BENCH_INDEXES"`
 	Shards         int           `help:"Number of shards that the cluster is created with. Give the same number at every start." default:"24" env:"TANDEM_BENCH_SHARDS"`
 	Aggregators    int           `help:"Number of aggregators. With one or more, reads by id may be stale, and the nodes keep all events." default:"0" env:"TANDEM_BENCH_AGGREGATORS"`
 	AggregatorPort int           `help:"Port of aggregator-0; aggregator-1 uses the next one, and so on." default:"7600" env:"TANDEM_BENCH_AGGREGATOR_PORT"`

@@ -22,8 +22,6 @@ const (
 	// indexWindow limits how long SendIndexChange keeps trying further nodes, counted from the start of the survey. It
 	// is short enough for the last attempt to end before the gateway's timeout for writing its HTTP response.
 	indexWindow = 8 * time.Second
-
-	predatesFields = " runs a release that has indexes only on email and group; upgrade all nodes"
 )
 
 // IndexSurvey is the result of querying all nodes once about their indexes and unique constraints.
@@ -49,7 +47,7 @@ type IndexReport struct {
 	slot   shard.Slot
 	err    error
 
-	predatesFields bool // its release has no field indexes; known only to a survey that is to add one
+	predatesIndex bool // its release cannot have the index that the survey is to add
 }
 
 // SurveyIndexes queries all nodes concurrently. With sample, each node also measures the size of some of its users, for
@@ -93,8 +91,8 @@ func queryIndexes(cluster Cluster, slot shard.Slot, sample bool, adding string) 
 	if isUnique && done > slices.Index(commands, listConstraints) {
 		err = nil // at most a sample has failed, and a constraint needs that only for a warning
 	}
-	if errors.Is(err, errRejected) && lacksIndexAction(err.Error()) {
-		r.predatesFields, err = true, nil
+	if errors.Is(err, errRejected) && lacksIndexKind(err.Error()) {
+		r.predatesIndex, err = true, nil
 	}
 
 	switch reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name)); {
@@ -128,12 +126,24 @@ func IndexRefusal(survey IndexSurvey) string {
 	}
 
 	for _, r := range survey.Reports {
-		if r.predatesFields {
-			return r.slot.Name + predatesFields
+		if r.predatesIndex {
+			return releaseTooOld(r.slot.Name, survey.adding)
 		}
+	}
+	if index.IsNested(survey.adding) {
+		return latest.NestedUnsupported
 	}
 
 	return latest.FieldsUnsupported
+}
+
+// releaseTooOld returns the refusal for a node that rejects an index whose name is valid in this release.
+func releaseTooOld(node, name string) string {
+	if index.IsNested(name) {
+		return node + " runs a release that has no indexes on nested attributes; upgrade all nodes"
+	}
+
+	return node + " runs a release that has indexes only on email and group; upgrade all nodes"
 }
 
 // IndexSilence returns the error message for a survey without reports, with each node's reason.
@@ -170,7 +180,7 @@ func SendIndexChange(survey IndexSurvey, command string) textapi.IndexResult {
 			result.Error = cmp.Or(result.Error, fmt.Sprint(err))
 			code, outcome = textapi.Uncertain, "; the change may still take effect, and is safe to repeat"
 		case result.Code == textapi.Invalid && strings.HasPrefix(command, "INDEX "): // the name is valid in this release
-			return textapi.IndexResult{Code: textapi.Refused, Error: r.slot.Name + predatesFields}
+			return textapi.IndexResult{Code: textapi.Refused, Error: releaseTooOld(r.slot.Name, survey.adding)}
 		case result.Code != textapi.Unavailable:
 			return result
 		}

@@ -43,9 +43,11 @@ func withoutOfflineAdvice(reason string) string {
 // lacksCommand reports whether a node's rejection says that its release does not have a command.
 func lacksCommand(rejection string) bool { return strings.HasPrefix(rejection, "unknown command") }
 
-// lacksIndexAction is like lacksCommand, for the word after INDEX.
-func lacksIndexAction(rejection string) bool {
-	return strings.Contains(rejection, "INDEX needs an action")
+// lacksIndexKind reports whether a node has rejected INDEX ESTIMATE because its release has no field indexes, or none
+// on nested attributes.
+func lacksIndexKind(rejection string) bool {
+	return strings.Contains(rejection, "INDEX needs an action") ||
+		strings.Contains(rejection, "a nested value cannot have an index")
 }
 
 // lacksRoom reports whether a repair waits for disk space. Earlier releases say so only in words.

@@ -83,7 +83,7 @@ func TestAnIndexBeyondTwiceTheDataNeedsForce(t *testing.T) {
 		{0, true, "group?force=yes", 400},
 		{0, true, "group?dryRun=", 400},
 		{0, true, "id", 400},
-		{0, true, "attributes.a.b?dryRun=true", 400},
+		{0, true, "attributes.a..b?dryRun=true", 400},
 		{0, true, "attributes.a%0AINDEX%20DROP%20email", 400},
 	} {
 		r.setIndexes(c.users, c.hasEmail, textapi.IndexReplica{})
@@ -227,5 +227,24 @@ func TestARefusedFieldIndexChangesNothing(t *testing.T) {
 	fake.SetScript(script{"INDEX DROP name": textapi.IndexResult{Code: textapi.Invalid, Error: "unknown"}}, r.nodes...)
 	if body := r.Must(409, "DELETE", indexesPath+"/name", "").Body; !strings.Contains(body, "upgrade all nodes") {
 		t.Errorf("a drop on an earlier release: got %s", body)
+	}
+}
+
+func TestANestedIndexIsRefusedUntilAllNodesCanHaveIt(t *testing.T) {
+	const name, estimate = "attributes.a.b", "INDEX ESTIMATE attributes.a.b"
+	r := newNodesRig(t)
+
+	for says, first := range map[string]script{
+		"needs protocol 10": {"INDEX LIST": textapi.IndexList{Revision: 1, NestedUnsupported: "needs protocol 10"}},
+		"db-0 runs a release that has no indexes on nested": {
+			estimate: map[string]string{"error": "unknown index: a nested value cannot have an index"}},
+	} {
+		r.setIndexes(1, true, textapi.IndexReplica{})
+		fake.SetScript(script{estimate: textapi.IndexSample{}}, r.nodes...)
+		fake.SetScript(first, r.nodes[0])
+
+		if body := r.Must(409, "PUT", indexesPath+"/"+name+"?dryRun=true", "").Body; !strings.Contains(body, says) {
+			t.Errorf("got %s, want %q", body, says)
+		}
 	}
 }

@@ -62,6 +62,18 @@ func TestFieldIndexesNeedProtocol9(t *testing.T) {
 	}
 }
 
+func TestNestedIndexesNeedProtocol10(t *testing.T) {
+	state := &views.State{Version: shard.NestedIndexesSince - 1, IndexRevision: 2}
+	if entry, result := stepIndex(state, state, "attributes.a.b", true); entry != nil || result.Error != noNestedIndexesYet {
+		t.Errorf("before the activation: got the entry %x and the result %+v, want a refusal", entry, result)
+	}
+
+	state.Version++
+	if entry, result := stepIndex(state, state, "attributes.a.b", true); entry == nil {
+		t.Errorf("after it: got %+v, want a Raft entry", result)
+	}
+}
+
 func TestParseChange(t *testing.T) {
 	for text, want := range map[string]change{
 		"ADD db-3 h:1":         {Intent: shard.Intent{Kind: shard.AddNode, Name: "db-3", Address: "h:1"}},

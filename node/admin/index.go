@@ -19,7 +19,8 @@ import (
 const (
 	noIndexesYet = "indexes need protocol 4, but the cluster still runs protocol 3; protocol 4 becomes active ten " +
 		"minutes after the last node was upgraded or started"
-	noFieldIndexesYet = "an index on a field other than email and group needs protocol 9" + becomesActive
+	noFieldIndexesYet  = "an index on a field other than email and group needs protocol 9" + becomesActive
+	noNestedIndexesYet = "an index on a nested attribute needs protocol 10" + becomesActive
 )
 
 func handleIndexList(wiring *bus.Wiring, _ []string) any {
@@ -33,9 +34,11 @@ func handleIndexList(wiring *bus.Wiring, _ []string) any {
 	if report.State.Version < shard.IndexesSince {
 		list.Unsupported = noIndexesYet
 	}
-
 	if report.State.Version < shard.FieldIndexesSince {
 		list.FieldsUnsupported = noFieldIndexesYet
+	}
+	if report.State.Version < shard.NestedIndexesSince {
+		list.NestedUnsupported = noNestedIndexesYet
 	}
 
 	for _, name := range status.IndexNames(&report.State, replicas) {
@@ -113,6 +116,7 @@ func sampler(check func(name string) error, addsUnique bool) func(*bus.Wiring, [
 		users := store.SampledUsers(&sample)
 		for _, name := range names {
 			built, slot := index.Alone(name)
+			built.Sparse = index.SparseSlots(&built.Fields, state.Version)
 			records := store.IndexRecords(index.Derive(&built, wiring.Layout, users, nil))
 			response.Indexes[name] = store.TableBytes(records, store.FilterEntries(slot), yield)
 		}
@@ -174,16 +178,18 @@ func changer(check func(name string) error, step changeStep, create bool) func(*
 
 func stepIndex(first, now *views.State, name string, create bool) ([]byte, *textapi.IndexResult) {
 	isField, had := index.IsField(name), views.HasIndex(first, name)
-	isTooNew := isField && first.Version < shard.FieldIndexesSince
+	isTooNew := first.Version < index.Since(name)
 	_, fits := index.WithField(now.IndexedFields, name)
 
 	switch {
 	case !create && (first.IndexRevision == 0 || isTooNew):
 		// No such index has ever existed, so there is nothing to drop. Proposing the drop would need a newer format.
 		return nil, &textapi.IndexResult{Revision: first.IndexRevision}
-	case isTooNew:
+	case isTooNew && index.IsNested(name):
+		return nil, &textapi.IndexResult{Code: textapi.Refused, Error: noNestedIndexesYet}
+	case isTooNew && isField:
 		return nil, &textapi.IndexResult{Code: textapi.Refused, Error: noFieldIndexesYet}
-	case first.Version < shard.IndexesSince:
+	case isTooNew:
 		return nil, &textapi.IndexResult{Code: textapi.Refused, Error: noIndexesYet}
 	case now.IndexRevision > first.IndexRevision && views.HasIndex(now, name) == create:
 		return nil, &textapi.IndexResult{Revision: now.IndexRevision, Changed: had != create}

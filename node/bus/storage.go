@@ -55,6 +55,7 @@ type Storage struct {
 	SnapshotStarts chan SnapshotStart
 	MayStage       chan struct{} // closed once the store's format allows staged copies
 	MayOverlap     chan struct{} // closed once the store's format allows several WAL writes in flight
+	MayBeSparse    chan struct{} // closed once the store's format allows sparse and nested indexes
 
 	IndexUpdates chan IndexUpdate
 	IndexLookups chan IndexLookup

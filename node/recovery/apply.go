@@ -40,9 +40,12 @@ func Apply(p Plan, now time.Time) error {
 	entries := savedState(p)
 	format := store.Format // the oldest whose releases can read the new Raft state
 	for _, known := range p.Known {
-		if known.IndexedFields != (index.Fields{}) {
-			format = store.FieldIndexFormat
-		} else if known.IndexRevision > 0 {
+		switch {
+		case slices.ContainsFunc(known.IndexedFields[:], index.IsNested):
+			format = store.SparseIndexFormat
+		case known.IndexedFields != (index.Fields{}):
+			format = max(format, store.FieldIndexFormat)
+		case known.IndexRevision > 0:
 			format = max(format, store.ExtendedFormat)
 		}
 	}

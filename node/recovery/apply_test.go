@@ -119,6 +119,7 @@ func TestRecoverDirectoriesOfBothFormats(t *testing.T) {
 func TestRecoveryKeepsTheIndexesAndTheirFormat(t *testing.T) {
 	recoversIndexes(t, index.Fields{}, store.ExtendedFormat)
 	recoversIndexes(t, index.Fields{shard.NumIndexes + 3: "attributes.org"}, store.FieldIndexFormat)
+	recoversIndexes(t, index.Fields{shard.NumIndexes: "attributes.address.city"}, store.SparseIndexFormat)
 }
 
 func recoversIndexes(t *testing.T, fields index.Fields, format int) {

@@ -16,7 +16,8 @@ import (
 
 // partsOf carries out an effect that writes to the disk, in nodetest.Layout, and returns its WAL parts.
 func partsOf(serialize effectHandler, r *Replica, fx *replica.Effect, now int64) []store.Part {
-	l := &loop{node: &nodetest.Unopened(0).Node}
+	wiring := nodetest.Unopened(0)
+	l := &loop{node: &wiring.Node, storage: &wiring.Storage}
 	serialize(l, r, fx, &replica.Event{Now: now})
 
 	return l.box.parts
@@ -123,4 +124,28 @@ func TestASnapshotArrivesIndexed(t *testing.T) {
 			t.Errorf("staged %v: the replica has the task %+v, want none", staged, task)
 		}
 	}
+}
+
+func TestAnEmptiedReplicaIsSparseOnlyOnceTheFormatAllowsIt(t *testing.T) {
+	enabled := index.Enable(0, index.Fields{shard.NumIndexes: "attributes.tags", "name"})
+	enabled.Sparse = index.Bit(shard.NumIndexes)
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	l := &loop{node: &wiring.Node, storage: &wiring.Storage}
+	r := &Replica{db: wiring.DB, enabled: &enabled}
+
+	expect := func(when string, ready, sparse index.Set) {
+		serializeWipe(l, r, &replica.Effect{}, nil)
+		wiped := r.indexes
+		serializeStage(l, r, nil, nil)
+		serializeSwap(l, r, &replica.Effect{LSN: 9}, nil)
+
+		for how, got := range map[string]index.State{"wiped": wiped, "swapped": r.indexes} {
+			if got.Ready != ready || got.Sparse != sparse {
+				t.Errorf("%s %s: got %+v, want %b ready and %b sparse", how, when, got, ready, sparse)
+			}
+		}
+	}
+	expect("in an earlier format", enabled.Set&^enabled.Sparse, 0)
+	close(wiring.MayBeSparse)
+	expect("in the new format", enabled.Set, enabled.Sparse)
 }

@@ -52,7 +52,7 @@ func stagedIf(fx *replica.Effect, part store.Part) store.Part {
 
 // serializeStage appends the part that creates the staged copy.
 func serializeStage(l *loop, r *Replica, _ *replica.Effect, _ *replica.Event) {
-	r.staged = &contents{indexes: index.Emptied(r.indexes, *r.enabled)}
+	r.staged = &contents{indexes: index.Emptied(r.indexes, keptIndexes(l, r))}
 
 	l.box.parts = append(l.box.parts, store.Part{Shard: r.state.Shard, Change: store.StageCopy})
 }
@@ -66,7 +66,8 @@ func serializeUnstage(l *loop, r *Replica, _ *replica.Effect, _ *replica.Event) 
 
 // serializeSwap appends the part that replaces the replica's data with the staged copy.
 func serializeSwap(l *loop, r *Replica, fx *replica.Effect, _ *replica.Event) {
-	built := index.Enabled{Set: r.staged.indexes.Ready, Fields: r.staged.indexes.Fields}
+	staged := &r.staged.indexes
+	built := index.Enabled{Set: staged.Ready, Fields: staged.Fields, Sparse: staged.Sparse}
 	if fx.LSN == 0 { // an empty snapshot stores nothing, not even its indexes' progress
 		built = index.Enabled{}
 	}

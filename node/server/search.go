@@ -66,7 +66,8 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	if usesIndex {
 		matcher := search.NewMatcher(q)
 		hits, err = walk.SearchIndex(node.Layout, walk.IndexSearch{Scan: scanned.Scan, Slot: slot, Query: q,
-			Matcher: matcher, Ranges: search.Ranges(matcher, q.Index), After: m.After, Limit: int(m.Limit)})
+			Matcher: matcher, Ranges: search.Ranges(matcher, q.Index), After: m.After, Limit: int(m.Limit),
+			Sparse: index.Has(scanned.Indexes.Sparse, slot)})
 	} else {
 		var cursor walk.Cursor
 		_, cursor, err = walk.StartPage(node.Layout, &scanned, m)

@@ -14,7 +14,7 @@
 //	"mh" + epoch             LSN of the epoch's first write
 //	"mw"                     request ids received with a snapshot
 //	"ma"                     sequence number of the last WAL batch applied to this column family
-//	"mi"                     how far each secondary index is built
+//	"mi"                     how far each secondary index is built, and which are sparse
 //	'o' + LSN                with event retention: the entries that end at that LSN, as a msgpack array
 //	"s"                      on a witness: describes its log suffix (shard.Suffix), as a msgpack array
 //	's' + LSN                on a witness: an entry of the suffix, as a msgpack array

@@ -22,7 +22,9 @@ func TestProgressIsStored(t *testing.T) {
 	if got := string(encode(released)); got != "\x80\x04\x01" {
 		t.Errorf("without field indexes: got % x, want the two varints of format 6", got)
 	}
-	for _, want := range []index.Built{{}, released, complete} {
+	sparse := complete
+	sparse.Sparse = index.Bit(lastSlot)
+	for _, want := range []index.Built{{}, released, complete, sparse} {
 		if got := DecodeProgress(encode(want)); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
@@ -30,9 +32,12 @@ func TestProgressIsStored(t *testing.T) {
 
 	value := encode(complete)
 	golden(t, "meta-indexes", value)
+	golden(t, "meta-indexes-sparse", encode(sparse))
 
 	for name, malformed := range map[string]string{
 		"a cut name":       string(value[:len(value)-1]),
+		"a cut set":        string(value) + "\x80",
+		"too large a set":  string(value) + "\x80\x08",
 		"no name":          "\x00\x00\x02",
 		"too many buckets": "\x00\x00\x82\x04\x01a",
 	} {
@@ -74,7 +79,7 @@ func TestAnIndexIsWalkedInBothDirections(t *testing.T) {
 	db := openIndexed(t)
 	family := FamilyID(db, 0)
 	valueOf := func(n int) string {
-		return search.IndexValues(nil, "", search.FieldValue{JSON: fmt.Sprint(n)})[0].Text
+		return search.IndexValues(nil, "", search.FieldValue{JSON: fmt.Sprint(n)}, false)[0].Text
 	}
 	records := func(slot shard.Index, remove bool, numbers ...int) Part {
 		var changes []index.Change

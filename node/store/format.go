@@ -33,8 +33,12 @@ const OverlapFormat = 8
 // OverlapFormat. In addition, there may be field indexes, and entries with their old values.
 const FieldIndexFormat = 9
 
+// SparseIndexFormat is the format of a directory whose cluster has activated shard.SparseIndexesSince. It includes
+// FieldIndexFormat. In addition, an index may be sparse, and may be on a nested attribute.
+const SparseIndexFormat = 10
+
 // NewestFormat is the highest format that this build opens.
-const NewestFormat = FieldIndexFormat
+const NewestFormat = SparseIndexFormat
 
 // MigratableFormat is the earlier released format, which "node migrate" converts to Format.
 const MigratableFormat = 2

@@ -32,7 +32,8 @@ const emailPrefixSize = 1 + 4
 
 // MetaIndexes is the key of a shard's index.Built. The value is the progress of the email and group indexes, as
 // varints. If there are field indexes, each further slot follows with its progress and its name, which has a length
-// prefix. The key is absent if the shard never had an index.
+// prefix. If any index is sparse, their index.Set ends the value, as an unsigned varint. The key is absent if the shard
+// never had an index.
 const MetaIndexes = "mi"
 
 // ErrIndex reports an index that disagrees with its shard's users. The users are intact, so the index can be rebuilt
@@ -106,6 +107,9 @@ func WithProgress(p Part, family uint32, built *index.Built) Part {
 			value = appendBytes(value, []byte(built.Fields[i]))
 		}
 	}
+	if built.Sparse != 0 {
+		value = binary.AppendUvarint(value, uint64(built.Sparse))
+	}
 	addRecord(&p, tagFamilyPut, family, []byte(MetaIndexes), value)
 
 	return p
@@ -138,10 +142,24 @@ func DecodeProgress(value []byte) (built index.Built) {
 
 		isValid := index.Stale <= buckets && buckets <= index.Complete
 		if n <= 0 || !isValid || nameLen > uint64(len(value)) {
-			return index.Built{Progress: index.Progress(slices.Repeat([]int16{index.Stale}, int(index.Slots)))}
+			return allStale()
 		}
 		built.Progress[i], built.Fields[i] = int16(buckets), string(value[:nameLen])
 		value = value[nameLen:]
+	}
+
+	sparse, n := binary.Uvarint(value) // 0 for an empty value
+	if n != len(value) || sparse >= 1<<index.Slots {
+		return allStale()
+	}
+	built.Sparse = index.Set(sparse)
+
+	return built
+}
+
+func allStale() (built index.Built) {
+	for i := range built.Progress {
+		built.Progress[i] = index.Stale
 	}
 
 	return built

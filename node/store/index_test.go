@@ -125,7 +125,7 @@ func TestACheckFindsEachKindOfWrongRecord(t *testing.T) {
 	_, bucket := shard.ShardOf(testLayout, "u0")
 	email := search.IndexValue{Number: int64(shard.EmailHash("0@example.org"))}
 	listed := func(json string) search.IndexValue {
-		return search.IndexValues(nil, "", search.FieldValue{JSON: json})[0]
+		return search.IndexValues(nil, "", search.FieldValue{JSON: json}, false)[0]
 	}
 
 	for name, c := range map[string]index.Change{

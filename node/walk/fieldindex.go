@@ -38,6 +38,7 @@ type IndexSearch struct {
 	Ranges  []search.Range // from search.Ranges; those that are still unread
 	After   []byte         // as in the frame: a rank if search.IsRanked, otherwise an id
 	Limit   int
+	Sparse  bool // the index lacks the users without a value
 
 	spare   int // this shard's share of maxSpare
 	records int // read so far, in ranges that must be read whole
@@ -71,6 +72,11 @@ func SearchIndex(l shard.Layout, s IndexSearch) (wire.Message, error) {
 	} else if len(s.After) > 0 {
 		_, bucket := shard.ShardOf(l, string(s.After))
 		start = shard.AppendKey(nil, bucket, string(s.After))
+	}
+
+	wantsValueless := len(s.Ranges) > 0 && s.Ranges[len(s.Ranges)-1].To > search.FirstUnranked
+	if s.Sparse && wantsValueless { // only a scan finds them (rule R111)
+		return hits, ErrBroad
 	}
 
 	size, wasted := 0, 0

@@ -8,6 +8,7 @@ import (
 	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/shard/views"
+	"tandem/wire/host"
 )
 
 const (
@@ -43,7 +44,9 @@ func RunIndexer(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 			task.Seen = scanned.Written
 
 			stored, err := store.GetFrom(scanned.Scan, []byte(store.MetaIndexes))
-			canStart := err == nil && scanned.CanIndex && store.DecodeProgress(stored) == scanned.Indexes.Built
+			isStored := err == nil && store.DecodeProgress(stored) == scanned.Indexes.Built
+			fitsFormat := task.Sparse == 0 || host.IsClosed(storage.MayBeSparse) // rule R111
+			canStart := isStored && fitsFormat && scanned.CanIndex
 			if canStart && task.Action == index.Fill {
 				var cursor store.Cursor
 				cursor, err = store.NewCursor(scanned.Scan)

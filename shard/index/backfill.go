@@ -30,6 +30,7 @@ type Task struct {
 	Users      []shard.Record
 	Seen       uint64
 	Fields     Fields // the cluster's
+	Sparse     Set    // those of Indexes that are sparse
 }
 
 // NextTask returns the next task that builds an enabled index, or removes a disabled or stale one.
@@ -61,6 +62,12 @@ func NextTask(s State, enabled Enabled) Task {
 		}
 	}
 
+	// The buckets that are done may predate the cluster's sparse indexes, and the others must match them (rule R111).
+	fill.Sparse = fill.Indexes & s.Sparse
+	if fill.First == 0 {
+		fill.Sparse = fill.Indexes & enabled.Sparse
+	}
+
 	for _, task := range [...]Task{remove, publish, fill} {
 		if task.Indexes != 0 {
 			return task
@@ -88,11 +95,13 @@ func Finish(s State, t *Task) State {
 		case t.Action == Clear:
 			s.Progress[i], s.Fields[i] = 0, ""
 			s.Ready &^= Bit(i)
+			s.Sparse &^= Bit(i)
 			s.Serial++
 			s.Clears++
 		case t.Action == Fill:
 			s.Progress[i], s.Fields[i] = t.End, t.Fields[i]
 			s.Serial++
+			s.Sparse |= t.Sparse & Bit(i)
 		}
 	}
 
@@ -104,6 +113,7 @@ func Finish(s State, t *Task) State {
 // since must hold the entries after t.Seen that were submitted to the disk. They override t.Users, because the scan may
 // have missed them and Maintain has skipped them (rule R55).
 func UsersToFill(t *Task, l shard.Layout, since []shard.Entry) (filled Built, users []shard.Record) {
+	filled.Sparse = t.Sparse
 	for i := range Slots {
 		if Has(t.Indexes, i) {
 			filled.Progress[i], filled.Fields[i] = t.End, t.Fields[i]

@@ -16,7 +16,8 @@ var layout = shard.Layout{Nodes: 3, Shards: 1}
 const both = shard.IndexSet(1<<shard.NumIndexes - 1)
 
 var (
-	modelFields = []string{"name", "created", "updated", "attributes.org", "attributes.tags"}
+	modelFields = []string{"name", "created", "updated", "attributes.org", "attributes.tags", "attributes.org.a",
+		"attributes.tags.k"}
 
 	modelAttributes = []string{"", `{"org":"a"}`, `{"org":1,"tags":[]}`, `{"tags":["a","b","a"],"org":"a"}`,
 		`{"tags":["b",{"k":1}]}`, `{"x":{"org":"a"},"org":null}`, `{"org":{"a":1,"b":2}}`, `{"org":{"a":[],"b":3}}`,
@@ -124,7 +125,11 @@ func drawEnabled(rng *rand.Rand, fields Fields) Enabled {
 		}
 	}
 
-	return Enable(shard.IndexSet(rng.IntN(int(both)+1)), fields)
+	// A cluster activates sparse indexes only once. Drawing the version each time interrupts more backfills with it.
+	enabled := Enable(shard.IndexSet(rng.IntN(int(both)+1)), fields)
+	enabled.Sparse = SparseSlots(&fields, shard.SparseIndexesSince-rng.Uint64N(2))
+
+	return enabled
 }
 
 func TestIndexesFollowTheUsers(t *testing.T) {
@@ -210,4 +215,36 @@ func update(fields *Fields, before, after string) shard.Entry {
 	e.Replaced = Replaced(fields, &shard.Record{Attributes: before}, &shard.Record{Attributes: after}, e.Result)
 
 	return e
+}
+
+func TestAnIndexKeepsItsKindUntilItIsCleared(t *testing.T) {
+	const slot = shard.NumIndexes
+	dense := Enable(both, Fields{slot: "attributes.org", "created"})
+	sparse := dense
+	sparse.Sparse = SparseSlots(&dense.Fields, shard.SparseIndexesSince)
+	finishTasks := func(s State) State {
+		for task := NextTask(s, sparse); task.Action != Idle; task = NextTask(s, sparse) {
+			s = Finish(s, &task)
+		}
+		return s
+	}
+
+	half := NextTask(State{}, dense)
+	half.End = Complete / 2
+	s := finishTasks(Finish(State{}, &half))
+	if s.Ready != dense.Set || s.Sparse != 0 {
+		t.Errorf("begun before the activation: got %+v, want all indexes ready and dense", s)
+	}
+
+	s = finishTasks(Invalidate(s, slot))
+	if s.Ready != dense.Set || s.Sparse != Bit(slot) {
+		t.Errorf("rebuilt after it: got %+v, want all indexes ready, and the attribute's sparse", s)
+	}
+
+	for attributes, want := range map[string]bool{"": false, `{"org":null}`: false, `{"org":[]}`: true, `{"org":{}}`: true} {
+		records := Derive(&s.Built, layout, []shard.Record{{ID: "u", Attributes: attributes}}, nil)
+		if got := slices.ContainsFunc(records, func(c Change) bool { return c.Index == slot }); got != want {
+			t.Errorf("%q has a record: got %v, want %v", attributes, got, want)
+		}
+	}
 }

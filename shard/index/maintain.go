@@ -30,7 +30,7 @@ func Maintain(s State, l shard.Layout, entries []shard.Entry, out []Change) (Sta
 			if !covers(&s.Built, i, bucket) { // the backfill will find the user as this entry leaves it (rule R55)
 				continue
 			}
-			name := NameOf(&s.Fields, i)
+			name, isSparse := NameOf(&s.Fields, i), Has(s.Sparse, i)
 			old, now = old[:0], now[:0]
 
 			// A replica does not read the user, so only the entry can tell which records it had. If the leader did not know
@@ -42,10 +42,10 @@ func Maintain(s State, l shard.Layout, entries []shard.Entry, out []Change) (Sta
 			case unchanged:
 				continue
 			case told:
-				old = search.IndexValues(old, name, value)
+				old = search.IndexValues(old, name, value, isSparse)
 			}
 			if e.Result != shard.Deleted {
-				now = search.IndexValues(now, name, search.ValueOf(name, &user))
+				now = search.IndexValues(now, name, search.ValueOf(name, &user), isSparse)
 			}
 
 			// Store only the difference, so that one new element of a long array costs one record.
@@ -70,7 +70,7 @@ func Derive(b *Built, l shard.Layout, users []shard.Record, out []Change) []Chan
 
 		for i := range Slots {
 			if name := NameOf(&b.Fields, i); covers(b, i, bucket) {
-				values = search.IndexValues(values, name, search.ValueOf(name, user))
+				values = search.IndexValues(values, name, search.ValueOf(name, user), Has(b.Sparse, i))
 				out = appendExcept(out, Change{Index: i, Bucket: bucket, ID: user.ID}, values, nil)
 			}
 		}

@@ -17,9 +17,15 @@ var ErrTooManyFields = errors.New("a cluster can have at most 8 indexes besides 
 // IsField reports whether a valid name is that of a field index.
 func IsField(name string) bool { return !slices.Contains(shard.IndexNames[:], name) }
 
+// IsNested reports whether a valid name is that of an index on a nested attribute.
+func IsNested(name string) bool { return strings.Count(name, ".") > 1 }
+
 // Since returns the first protocol version in which a cluster can have the index with a valid name.
 func Since(name string) uint64 {
-	if IsField(name) {
+	switch {
+	case IsNested(name):
+		return shard.NestedIndexesSince
+	case IsField(name):
 		return shard.FieldIndexesSince
 	}
 
@@ -42,9 +48,9 @@ func CheckNames(names []string) error {
 		case !strings.HasPrefix(name, shard.AttributePrefix):
 			return fmt.Errorf("%w %q: expected email, group, name, created, updated or attributes.KEY, such as %q",
 				shard.ErrIndexName, name, shard.AttributePrefix+name)
-		case shard.CheckField(name) != nil:
-			return fmt.Errorf(`%w %q: expected the key of a top-level attribute, of 1 to 128 bytes, without white space `+
-				`or any of . , + / " \; a nested value cannot have an index`, shard.ErrIndexName, name)
+		case !isPath(strings.TrimPrefix(name, shard.AttributePrefix)):
+			return fmt.Errorf(`%w %q: expected a key, or a path such as attributes.address.city, `+
+				`of at most 128 bytes in all, without white space or any of , + / " \`, shard.ErrIndexName, name)
 		}
 	}
 	if len(names) > MaxFields {
@@ -52,6 +58,14 @@ func CheckNames(names []string) error {
 	}
 
 	return nil
+}
+
+// isPath reports whether a text is one or more keys with dots between them. Apart from its dots, a path is like the key
+// of a unique field, also in its length.
+func isPath(path string) bool {
+	hasEmptyKey := strings.Contains("."+path+".", "..")
+
+	return !hasEmptyKey && shard.CheckField(shard.AttributePrefix+strings.ReplaceAll(path, ".", "_")) == nil
 }
 
 // SplitList takes the field indexes out of a value of --indexes, and sorts them. shard.ParseIndexList reads the rest.

@@ -7,21 +7,23 @@ import (
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/search"
 )
 
 func TestCheckName(t *testing.T) {
 	longest := "attributes." + strings.Repeat("k", 128)
 
 	for _, name := range []string{"email", "group", "name", "created", "updated", "attributes.org", "attributes.name",
-		"attributes.größe", longest} {
+		"attributes.größe", longest, "attributes.a.b", "attributes.a.b.c", longest[:len(longest)-2] + ".k"} {
 		if err := CheckName(name); err != nil {
 			t.Errorf("%q: %v", name, err)
 		}
 	}
 
-	for _, name := range []string{"", "id", "org", "Name", "attributes", "attributes.", "attributes.a.b", "attributes.a,b",
+	for _, name := range []string{"", "id", "org", "Name", "attributes", "attributes.", "attributes.a.", "attributes.a,b",
 		"attributes.a b", `attributes.a"`, `attributes.a\`, "attributes.\x01", "attributes.\xff", "email:unique",
-		"attributes.org:unique", longest + "k"} {
+		"attributes.org:unique", longest + "k", longest + ".k", "attributes..a", "attributes.a..b", "attributes.a.b c",
+		"attributes.a.b:unique"} {
 		if err := CheckName(name); !errors.Is(err, shard.ErrIndexName) {
 			t.Errorf("%q: got %v, want ErrIndexName", name, err)
 		}
@@ -47,7 +49,7 @@ func TestParseList(t *testing.T) {
 	for text, want := range map[string]error{
 		"id":                    shard.ErrIndexName,
 		"name,":                 shard.ErrIndexName,
-		"name,attributes.a.b":   shard.ErrIndexName,
+		"name,attributes.a..b":  shard.ErrIndexName,
 		eight + ",attributes.f": ErrTooManyFields,
 	} {
 		if _, err := ParseList(text); !errors.Is(err, want) {
@@ -55,8 +57,10 @@ func TestParseList(t *testing.T) {
 		}
 	}
 
-	if got, err := ParseList("name:unique"); err == nil {
-		t.Errorf("a unique name: got %+v, want an error", got)
+	for _, text := range []string{"name:unique", "attributes.a.b:unique"} {
+		if got, err := ParseList(text); err == nil {
+			t.Errorf("%q: got %+v, want an error", text, got)
+		}
 	}
 }
 
@@ -81,5 +85,13 @@ func TestReplacedHasOnlyTheValuesThatChange(t *testing.T) {
 	want = `{"name":["Ada"],"attributes.org":[["a"]],"attributes.tags":[null],"updated":[5]}`
 	if got := Replaced(&fields, &before, &shard.Record{}, shard.Deleted); got != want {
 		t.Errorf("a delete: got %s, want %s", got, want)
+	}
+}
+
+// A gateway hides a private attribute by the top-level key of a term's field.
+func TestANestedIndexBelongsToItsTopLevelKey(t *testing.T) {
+	field := TermField("attributes.secret.pin")
+	if key, _ := search.TopKey(field); key != "secret" || field != search.Path("", "secret", "pin") {
+		t.Errorf("got the field %q with the top-level key %q", field, key)
 	}
 }

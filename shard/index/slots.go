@@ -2,6 +2,7 @@ package index
 
 import (
 	"slices"
+	"strings"
 
 	"tandem/shard"
 )
@@ -28,9 +29,10 @@ func Has(set Set, i shard.Index) bool { return set>>i&1 == 1 }
 type Enabled struct {
 	Set    Set
 	Fields Fields
+	Sparse Set // those that are sparse on a replica that begins to build them now
 }
 
-// Enable combines the two kinds of index.
+// Enable returns the indexes of a cluster whose new indexes are dense.
 func Enable(builtIn shard.IndexSet, fields Fields) Enabled {
 	enabled := Enabled{Set: Set(builtIn), Fields: fields}
 	for i := range Slots {
@@ -40,6 +42,30 @@ func Enable(builtIn shard.IndexSet, fields Fields) Enabled {
 	}
 
 	return enabled
+}
+
+// SparseSlots returns the slots whose indexes are sparse if they are begun under a protocol version (rule R111). Those
+// on names and times stay dense: nearly every user has them, and an ordered list then never needs a scan.
+func SparseSlots(fields *Fields, version uint64) (sparse Set) {
+	for i := range Slots {
+		if version >= shard.SparseIndexesSince && strings.HasPrefix(fields[i], shard.AttributePrefix) {
+			sparse |= Bit(i)
+		}
+	}
+
+	return sparse
+}
+
+// WithoutSparse returns the indexes that a replica may begin while its store's format allows no sparse one. That
+// excludes the nested ones, which are always sparse.
+func WithoutSparse(enabled Enabled) Enabled {
+	for i := range Slots {
+		if Has(enabled.Sparse, i) {
+			enabled.Fields[i] = ""
+		}
+	}
+
+	return Enabled{Set: enabled.Set &^ enabled.Sparse, Fields: enabled.Fields}
 }
 
 // NameOf returns the name of the index in the slot i, or "" for an unused slot of a field index.

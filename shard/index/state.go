@@ -15,7 +15,10 @@ type Progress [Slots]int16
 type Built struct {
 	Progress Progress
 	Fields   Fields
-	Sparse   Set // the indexes that have no record for a user whose field is missing or null
+
+	// Sparse has the indexes without a record for a user whose field is missing or null. An index keeps its kind from its
+	// first bucket until it is cleared (rule R111).
+	Sparse Set
 }
 
 // Alone describes a replica that has built only the index with a valid name, and returns the slot of that index.
@@ -63,7 +66,8 @@ func Load(stored Built) State {
 // Emptied returns the state after a replica's data is deleted. The indexes in kept count as complete, since there are
 // no users to index. If a snapshot follows, its users are therefore indexed as they arrive.
 func Emptied(s State, kept Enabled) State {
-	s = State{Built: Built{Fields: kept.Fields}, Ready: kept.Set, Serial: s.Serial + 1, Clears: s.Clears, Faults: s.Faults}
+	built := Built{Fields: kept.Fields, Sparse: kept.Sparse}
+	s = State{Built: built, Ready: kept.Set, Serial: s.Serial + 1, Clears: s.Clears, Faults: s.Faults}
 	for i := range Slots {
 		if Has(kept.Set, i) {
 			s.Progress[i] = Complete

@@ -18,6 +18,8 @@ import (
 //	a key of an object             keyMark, and the key's rank; the object may be an element
 //	too many elements and keys     crowdedValue, instead of them all
 //	none of those                  noValue, so that an ordered list reaches the user
+//
+// The exception is a sparse index, which does not list a user whose field is missing or null (rule R111).
 const (
 	elementMark  = "\x10"
 	keyMark      = "\x11"
@@ -44,10 +46,16 @@ type IndexValue struct {
 }
 
 // ValueOf returns what a user has in the field of the index with a valid name.
+//
+// The path of a nested attribute may pass through arrays. Comparisons and orders then see no value, and only operators
+// such as Has see the members at its end. To every operator that an index serves, that is like an array of them:
+//
+//	{"a":{"b":1}}                     attributes.a.b is 1
+//	{"a":[{"b":1},{"b":[2,3]},{}]}    attributes.a.b is [1,2,3]
 func ValueOf(name string, user *shard.Record) FieldValue {
 	value := "null"
 
-	switch key, isAttribute := strings.CutPrefix(name, shard.AttributePrefix); {
+	switch path, isAttribute := strings.CutPrefix(name, shard.AttributePrefix); {
 	case name == "email":
 		return FieldValue{Number: int64(shard.EmailHash(user.Email))}
 	case name == "group":
@@ -59,8 +67,22 @@ func ValueOf(name string, user *shard.Record) FieldValue {
 	case name == "updated" && user.Updated != 0:
 		value = strconv.FormatInt(user.Updated, 10)
 	case isAttribute:
-		if member := fromKey(user.Attributes, `"`+key+`":`); member != "" {
+		top, below, isNested := strings.Cut(path, ".")
+		member := fromKey(user.Attributes, `"`+top+`":`) // the keys in a valid name need no escapes
+		if member == "" {
+			break
+		}
+		if !isNested {
 			value, _ = attributes.Next(member)
+			break
+		}
+
+		keys := strings.Split(`"`+strings.ReplaceAll(below, ".", `":."`)+`":`, ".") // as in step.path
+		found := make([]string, 0, 8)
+		if found = appendValues(found, member, keys, false); len(found) > 0 {
+			value = found[0]
+		} else if found = appendValues(found, member, keys, true); len(found) > 0 {
+			value = "[" + strings.Join(found, ",") + "]"
 		}
 	}
 
@@ -69,10 +91,10 @@ func ValueOf(name string, user *shard.Record) FieldValue {
 
 // IndexValues returns, distinct and in order, all that the index with a name lists a user under. It is the only source
 // of index records, for writes, backfills and checks alike. The result reuses the memory of buffer.
-func IndexValues(buffer []IndexValue, name string, v FieldValue) []IndexValue {
+func IndexValues(buffer []IndexValue, name string, v FieldValue, isSparse bool) []IndexValue {
 	values := buffer[:0]
 	switch {
-	case name == "email" && v.Number == 0:
+	case name == "email" && v.Number == 0, isSparse && v.JSON == "null":
 		return values
 	case name == "email", name == "group":
 		return append(values, IndexValue{Number: v.Number})

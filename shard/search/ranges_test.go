@@ -64,7 +64,7 @@ func TestRangesHaveEveryMatch(t *testing.T) {
 		for _, value := range slices.Concat(scalars, containers) {
 			matches := Matches(m, &shard.Record{Attributes: `{"org":` + value + `}`})
 			proposed := false
-			for _, listed := range IndexValues(nil, "attributes.org", FieldValue{JSON: value}) {
+			for _, listed := range IndexValues(nil, "attributes.org", FieldValue{JSON: value}, false) {
 				v := listed.Text
 				record := v + "\xff\x02id"
 				proposed = proposed || slices.ContainsFunc(ranges, func(r Range) bool { return r.From <= record && record < r.To })
@@ -97,7 +97,7 @@ func TestRangesLeaveOutOtherValues(t *testing.T) {
 	} {
 		ranges := Ranges(NewMatcher(&Query{Terms: c.terms}), org)
 		got := slices.DeleteFunc(slices.Concat(scalars, containers), func(value string) bool {
-			return !slices.ContainsFunc(IndexValues(nil, "attributes.org", FieldValue{JSON: value}), func(v IndexValue) bool {
+			return !slices.ContainsFunc(IndexValues(nil, "attributes.org", FieldValue{JSON: value}, false), func(v IndexValue) bool {
 				return len(intersect(ranges, Only(v.Text))) > 0
 			})
 		})

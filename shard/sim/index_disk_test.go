@@ -104,8 +104,11 @@ func (w *simWorld) indexProblem(x simIndexes, users map[string]shard.Record) str
 			want.counts[u.Group]++
 		}
 		for i := shard.NumIndexes; i < index.Slots; i++ {
-			if int16(bucket) < x.built.Progress[i] {
-				for _, value := range w.indexValues(x.built.Fields[i], &u) {
+			if int16(bucket) >= x.built.Progress[i] {
+				continue
+			}
+			if values, isNull := w.indexValues(x.built.Fields[i], &u); !isNull || !index.Has(x.built.Sparse, i) {
+				for _, value := range values {
 					want.records[indexRecord{index: i, text: value.Text, id: id}] = true
 				}
 			}
@@ -154,6 +157,7 @@ func (w *simWorld) indexesSettled(s int) string {
 	first, second := w.pairOf(s)
 	for _, n := range []*simNode{w.nodes[first], w.nodes[second]} {
 		got, stored := n.indexes[s], n.tables[s].indexes.built
+		want.Sparse = got.Sparse & w.enabled.Sparse // an index that was begun earlier stays dense
 		isBuilt := got.Ready == w.enabled.Set && got.Built == want && stored == want
 		if n.learnsAt >= w.now || !isBuilt {
 			return fmt.Sprintf("node %d shard %d: got the indexes %+v, and %v in RocksDB; want %v ready",

@@ -12,7 +12,7 @@ import (
 )
 
 // simFields are the fields that the operator indexes.
-var simFields = []string{"name", "created", "updated", "attributes.org", "attributes.tags"}
+var simFields = []string{"name", "created", "updated", "attributes.org", "attributes.tags", "attributes.org.a"}
 
 // simScalars are few, so that users share them. Some are a prefix or another spelling of others.
 var simScalars = []string{`"a"`, `"ab"`, `"a b"`, `"a+b"`, `"12"`, `12`, `-1.5`, `true`}
@@ -46,7 +46,7 @@ func (w *simWorld) changeFields(fields index.Fields) index.Fields {
 		name := simFields[w.rng.IntN(len(simFields))]
 		if slot := slices.Index(fields[:], name); slot >= 0 {
 			fields[slot] = ""
-		} else {
+		} else if w.newest().Version >= index.Since(name) {
 			fields, _ = index.WithField(fields, name)
 		}
 	}
@@ -89,28 +89,63 @@ func fieldOf(u *shard.Record, field string) string {
 		return fmt.Sprint(u.Updated)
 	}
 
-	var members map[string]json.RawMessage
-	_ = json.Unmarshal([]byte(u.Attributes), &members) // a user may have none
-	if value, found := members[strings.TrimPrefix(field, shard.AttributePrefix)]; found {
-		return string(value)
+	values := []json.RawMessage{json.RawMessage(u.Attributes)}
+	passedArray := false
+	for key := range strings.SplitSeq(strings.TrimPrefix(field, shard.AttributePrefix), ".") {
+		objects, hasArray := flatten(values)
+		values, passedArray = nil, passedArray || hasArray
+		for _, object := range objects {
+			var members map[string]json.RawMessage
+			_ = json.Unmarshal(object, &members) // any other value has no members
+			if value, found := members[key]; found {
+				values = append(values, value)
+			}
+		}
 	}
 
-	return "null"
+	if !passedArray && len(values) == 1 {
+		return string(values[0])
+	}
+	members, _ := flatten(values)
+	text, _ := json.Marshal(members) // null if there are none
+
+	return string(text)
 }
 
-// indexValues returns the values under which the index of a field must list a user. searchFields checks that they are
-// the ones that a query looks for.
-func (w *simWorld) indexValues(field string, u *shard.Record) []search.IndexValue {
-	if !strings.HasPrefix(field, shard.AttributePrefix) {
-		return search.IndexValues(nil, field, search.FieldValue{JSON: fieldOf(u, field)})
+// flatten replaces each array among some values with its elements.
+func flatten(values []json.RawMessage) (flat []json.RawMessage, hasArray bool) {
+	for _, value := range values {
+		elements := []json.RawMessage{value}
+		if len(value) > 0 && value[0] == '[' {
+			elements, hasArray = nil, true
+			_ = json.Unmarshal(value, &elements) // clients store valid JSON
+		}
+		flat = append(flat, elements...)
 	}
 
+	return flat, hasArray
+}
+
+// indexValues returns the values under which a dense index of a field must list a user, and whether the user has no
+// value there. searchFields checks that they are the ones that a query looks for.
+func (w *simWorld) indexValues(field string, u *shard.Record) (values []search.IndexValue, isNull bool) {
 	key := [2]string{field, u.Attributes}
-	if w.indexed[key] == nil {
-		w.indexed[key] = search.IndexValues(nil, field, search.FieldValue{JSON: fieldOf(u, field)})
+	listed, isKnown := w.indexed[key]
+	if !isKnown {
+		value := fieldOf(u, field)
+		listed = simListing{search.IndexValues(nil, field, search.FieldValue{JSON: value}, false), value == "null"}
+	}
+	if strings.HasPrefix(field, shard.AttributePrefix) {
+		w.indexed[key] = listed
 	}
 
-	return w.indexed[key]
+	return listed.values, listed.isNull
+}
+
+// simListing is the result of indexValues.
+type simListing struct {
+	values []search.IndexValue
+	isNull bool
 }
 
 // searchFields runs a random query on each field index that may serve one from a scan.
@@ -183,6 +218,8 @@ func (w *simWorld) drawTerm(field string, u *shard.Record) search.Term {
 func (w *simWorld) searchProblem(scan *simScan, slot shard.Index, q *search.Query) string {
 	matcher := search.NewMatcher(q)
 	ranges := search.Ranges(matcher, q.Index)
+	wantsValueless := len(ranges) > 0 && ranges[len(ranges)-1].To > search.FirstUnranked
+	scans := index.Has(scan.state.Sparse, slot) && wantsValueless
 
 	proposed, proven := map[string]bool{}, map[string]bool{}
 	for record := range scan.indexes.records {
@@ -197,6 +234,8 @@ func (w *simWorld) searchProblem(scan *simScan, slot shard.Index, q *search.Quer
 
 	for _, u := range inOrder(scan.users) {
 		switch matches := search.Matches(matcher, &u); {
+		case matches && !proposed[u.ID] && scans:
+			w.counters["field index: a sparse one leaves a user to a scan"]++
 		case matches && !proposed[u.ID]:
 			return fmt.Sprintf("selects %+v, who has no record in the ranges %q", u, ranges)
 		case !matches && proven[u.ID]:

@@ -17,6 +17,7 @@ type indexPlan struct {
 	learn   int64 // maximum time until a node learns of a change
 	read    int64 // maximum time between a task's scan and its arrival at the replica's loop
 	buckets int   // maximum number of buckets in a Fill task
+	dense   int   // number of changes of the enabled set before new indexes are sparse
 }
 
 // planIndexes gives a run indexes, if its options ask for them.
@@ -33,6 +34,7 @@ func planIndexes(o options, seed uint64, p plan) plan {
 		buckets: []int{64, 160, 512}[rng.IntN(3)],
 	}
 	p.keys = 2 + rng.IntN(7)
+	p.index.dense = rng.IntN(8)
 	p.diverges, p.oldPeers = false, false // such runs plant users directly on disk, bypassing the indexes
 
 	return p
@@ -59,6 +61,11 @@ func (w *simWorld) changeIndexes() {
 		builtIn = 1 + shard.IndexSet(w.rng.IntN(int(allIndexes)))
 	}
 	w.enabled = index.Enable(builtIn, w.changeFields(w.enabled.Fields))
+
+	// Runs have the newest protocol from the start, so the first changes stand for the time before it.
+	if w.indexChanges++; w.indexChanges > w.plan.index.dense {
+		w.enabled.Sparse = index.SparseSlots(&w.enabled.Fields, w.newest().Version)
+	}
 	w.tracef("the enabled indexes are now %02b %q", builtIn, w.enabled.Fields[shard.NumIndexes:])
 
 	for _, n := range w.nodes {

@@ -37,7 +37,7 @@ func TestSimIndexes(t *testing.T) {
 		"record derived from a snapshot")
 	report.require(t, "field index: ", "a search finds a user", "a search skips a user", "a record proves a match",
 		"a slot passes to another field", "an entry that does not name it makes it stale",
-		"record derived from a snapshot")
+		"record derived from a snapshot", "a sparse one leaves a user to a scan")
 
 	if last := simEmails[len(simEmails)-2:]; shard.EmailHash(last[0]) != shard.EmailHash(last[1]) {
 		t.Errorf("the emails %q have different hashes, want a collision", last)

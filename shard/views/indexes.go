@@ -11,7 +11,10 @@ import (
 
 // EnabledIndexes returns the indexes that a cluster has.
 func EnabledIndexes(state *State) index.Enabled {
-	return index.Enable(state.Indexes, state.IndexedFields)
+	enabled := index.Enable(state.Indexes, state.IndexedFields)
+	enabled.Sparse = index.SparseSlots(&state.IndexedFields, state.Version)
+
+	return enabled
 }
 
 // HasIndex reports whether a cluster has the index with a valid name.

@@ -108,7 +108,7 @@ func checkStateChange(old, state *State) error {
 	case state.Incarnation != old.Incarnation:
 		return fmt.Errorf("R14: the cluster's incarnation changed from %x to %x, but must never change", old.Incarnation, state.Incarnation)
 	case state.IndexRevision < old.IndexRevision,
-		state.IndexRevision == old.IndexRevision && EnabledIndexes(state) != EnabledIndexes(old):
+		state.IndexRevision == old.IndexRevision && !sameIndexes(state, old):
 		return fmt.Errorf("the indexes changed from %v at revision %d to %v at revision %d, but need a higher revision",
 			EnabledIndexes(old), old.IndexRevision, EnabledIndexes(state), state.IndexRevision)
 	case state.Constraints.Revision < old.Constraints.Revision:
@@ -196,4 +196,8 @@ func checkService(before, after *Service) error {
 	}
 
 	return nil
+}
+
+func sameIndexes(a, b *State) bool {
+	return a.Indexes == b.Indexes && a.IndexedFields == b.IndexedFields
 }

@@ -127,6 +127,9 @@ type IndexList struct {
 
 	// FieldsUnsupported is like Unsupported, for the indexes other than email and group. Earlier releases report none.
 	FieldsUnsupported string `json:"fieldsUnsupported,omitempty"`
+
+	// NestedUnsupported is the same for the indexes on nested attributes.
+	NestedUnsupported string `json:"nestedUnsupported,omitempty"`
 }
 
 // Index describes one index on the responding node.
