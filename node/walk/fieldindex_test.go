@@ -56,7 +56,7 @@ func (s *indexedShard) write(user shard.Record, deletes bool) {
 			e.Result = shard.Deleted
 			delete(s.users, user.ID)
 		}
-		e.Replaced = index.Replaced(&s.indexes.Fields, &old, &user, e.Result)
+		e.Replaced = replacedBy(&s.indexes.Fields, &old, &user, e.Result)
 	}
 
 	var changes []index.Change
@@ -239,4 +239,14 @@ func TestABroadSearchGivesUp(t *testing.T) {
 			t.Errorf("%s: got %d users and the error %v, want %d", name, got, err, c.want)
 		}
 	}
+}
+
+// replacedBy returns the Replaced that a leader gives to a write.
+func replacedBy(fields *index.Fields, old, user *shard.Record, result shard.Result) string {
+	var before, after index.Values
+	for i, name := range fields {
+		before[i], after[i] = search.ValueOf(name, old), search.ValueOf(name, user)
+	}
+
+	return index.Replaced(fields, &before, &after, result)
 }
