@@ -64,7 +64,8 @@
 // stored for its suffix, and copyend and copied for its new replica. A former replica sends the leader a fetch, and
 // gets stored if the shard is served and in sync. Version 8 has the same frames, and allows unique arrays.
 // Version 9 adds the fields replaced, indexrevision, indexed and index, for indexes on any field.
-// Version 10 responds to that fetch with served instead, and adds its field at. It also adds sync to leaseping.
+// Version 10 responds to that fetch with served instead, and adds its field at. It also adds sync to leaseping,
+// and the fields of a search of several shards.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
@@ -128,8 +129,8 @@
 //	36    countby      -    gw → replica       shards fields email group
 //	37    listby       -    gw → replica       shard offset after limit fields email group
 //	38    matches      crc  replica → gw       counts records
-//	39    search       -    gw → replica       shard after limit fields email group query selection index
-//	40    hits         crc  replica → gw       shard more after records users
+//	39    search       -    gw → replica     shard after limit fields email group query selection index shards wasted
+//	40    hits         crc  replica → gw       shard more after records users code rank wasted
 //	41    private      crc  node → dialer      revision text
 //	42    copyend      -    witness → leader   shard epoch lsn lastepoch
 //	43    copied       -    witness → leader   shard epoch lsn
@@ -197,10 +198,15 @@
 //	matches      response to countby. records is empty, or has all the counted users, in the order of counts and then
 //	             in list order; that saves most email lookups a second request
 //	search       scans one shard in list order, for at most limit users that match query and, as fields says, the email
-//	             and the group. It needs no index. The replica stops after about 20 ms or 512 KiB
+//	             and the group. It needs no index. The replica stops after about 20 ms or 512 KiB. With index, it
+//	             examines only the users whom indexes propose. From version 10, such a search can be for all of
+//	             shards, which ascend: after then applies to the first, and shard is where the whole page begins
 //	hits         response to search. after is the last user that was examined, and empty if there was none. If more is
 //	             true, the shard may have further users, and the next search continues after that one. From
-//	             version 6, users is the number of matches if the selection asks for a count, and otherwise 0
+//	             version 6, users is the number of matches if the selection asks for a count, and otherwise 0. For a search
+//	             with shards, all users up to rank have been examined, and so have all up to after in shard and those
+//	             of earlier shards. An ordered one has only the first limit matches among them. code is toomany if a
+//	             scan must do the rest. wasted is work, in scanned users, whose sum the next search repeats
 //	private      the keys of the private attributes, separated by spaces; the highest revision counts. It precedes the
 //	             first response that follows a change. The users in frames are whole, so the receiver hides these keys
 //	served       response to the fetch of a node that has lost its role in the shard, if the leader serves with its
@@ -281,7 +287,7 @@
 //	ring                    in a cluster frame: [node node …], the node numbers in ring order
 //	targets                 [first second …] by shard: the nodes that should hold it, the preferred leader first
 //	learners                [shard node …]: the nodes that are receiving a copy of a shard, to replace its backup
-//	records                 [record record …], at most 1000
+//	records                 [record record …], at most 1001
 //	entries                 [request result record wall …], at most 4096 groups; wall is the Unix time in milliseconds
 //	                        at which the leader gave the write its LSN
 //	befores                 since version 4: [entry emailhash group …], a user's email and group before an update or

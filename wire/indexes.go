@@ -22,6 +22,9 @@ var (
 
 	// searchIndex must come after the field selection, which it completes.
 	searchIndex = addedIn(FieldIndexes, newField(Shape{Name: "index", Type: String}, encodeIndex, decodeIndex))
+
+	rank   = addedIn(SharedSearches, bytesField("rank", func(m *Message) *[]byte { return &m.Rank }))
+	wasted = addedIn(SharedSearches, uintField("wasted", func(m *Message) *uint64 { return &m.Wasted }))
 )
 
 func encodeReplaced(e *msgpack.Encoder, m *Message) error {
