@@ -52,6 +52,9 @@ var selections = []struct {
 	{"filter=attributes.score>3", func(p person) bool { return p.score > 3 }},
 	{"filter=group=1 AND attributes.score>3", func(p person) bool { return p.group == 1 && p.score > 3 }},
 	{"filter=group=0 OR NOT attributes.score:*", func(p person) bool { return p.group == 0 || p.score == 0 }},
+	{"filter=group=0 OR attributes.score=3", func(p person) bool { return p.group == 0 || p.score == 3 }},
+	{"filter=id=(u1 OR u2) OR attributes.score=3", func(p person) bool { return p.id == "u1" || p.id == "u2" || p.score == 3 }},
+	{"filter=id=u1 OR b@", func(p person) bool { return p.id == "u1" || p.email == "b@x" }},
 	{"filter=id=(u1 OR u2 OR u3 OR u4)", func(p person) bool { return len(p.id) == 2 && p.id > "u0" && p.id < "u5" }},
 }
 
@@ -411,6 +414,8 @@ func (w *queryWorld) execute(node string, m *wire.Message) *wire.Message {
 	switch luck := w.random.IntN(50); {
 	case luck < 2 && m.Kind != wire.Get: // a get would be retried by the real clock
 		return &wire.Message{Kind: wire.Error, Code: wire.Unavailable}
+	case len(m.Set) > 0 && usesIndex:
+		return w.searchShards(m, luck == 2)
 	case luck == 2 && usesIndex:
 		return &wire.Message{Kind: wire.Error, Code: wire.TooMany}
 	case usesIndex && search.IsRanked((*search.Query)(m.Selection)):
@@ -422,7 +427,67 @@ func (w *queryWorld) execute(node string, m *wire.Message) *wire.Message {
 	return w.store.Respond(node, m)
 }
 
-// searchByRank responds like a node that reads the index of the query's order (rule R109).
+// searchShards responds like a node that searches several shards by indexes (rule R109). It walks some way along the
+// query's order, and then some way along the stored one, where it keeps only the best matches.
+func (w *queryWorld) searchShards(m *wire.Message, givesUp bool) *wire.Message {
+	q := search.Query(*m.Selection)
+	matcher := search.NewMatcher(&q)
+	hits := &wire.Message{Kind: wire.Hits, Shard: m.Set[0], After: m.After, Rank: q.Above, More: true,
+		Wasted: uint64(w.random.IntN(search.CheapWork / 2))}
+	if givesUp {
+		hits.Code = wire.TooMany
+	}
+
+	var left, found []ranked // in the stored order
+	start := storedRank(w.store.Layout, string(m.After))
+	for _, s := range m.Set {
+		for _, user := range w.store.Ordered(int(s)) {
+			follows := bytes.Compare(storedRank(w.store.Layout, user.ID), start) > 0
+			if follows && search.Matches(matcher, (*shard.Record)(&user)) {
+				left = append(left, ranked{bytes.Clone(matcher.Rank), user})
+			}
+		}
+	}
+	byRank := func(a, b ranked) int { return bytes.Compare(a.rank, b.rank) }
+	some := func(most int) int { return min(most, w.random.IntN(2*most+1)) }
+
+	if q.Order != "" && w.random.IntN(3) > 0 {
+		found = slices.SortedFunc(slices.Values(left), byRank)[:some(min(len(left), int(m.Limit)))]
+		for _, r := range found {
+			hits.Rank = r.rank
+		}
+		left = slices.DeleteFunc(left, func(r ranked) bool { return bytes.Compare(r.rank, hits.Rank) <= 0 })
+	}
+	if len(found) == 0 || w.random.IntN(2) == 0 {
+		n := some(len(left))
+		if q.Order == "" && !q.Count {
+			n = min(n, int(m.Limit))
+		}
+		found, hits.More = append(found, left[:n]...), n < len(left)
+		if n > 0 {
+			s, _ := shard.ShardOf(w.store.Layout, left[n-1].user.ID)
+			hits.Shard, hits.After = uint64(s), []byte(left[n-1].user.ID)
+		}
+		if hits.More { // it may also stop between two shards
+			if s, _ := shard.ShardOf(w.store.Layout, left[n].user.ID); uint64(s) > hits.Shard {
+				hits.Shard, hits.After = uint64(s), nil
+			}
+		}
+	}
+
+	if q.Count {
+		hits.Users = uint64(len(found))
+		return hits
+	}
+	slices.SortStableFunc(found, byRank)
+	for _, r := range found[:min(len(found), int(m.Limit))] {
+		hits.Records = append(hits.Records, r.user)
+	}
+
+	return hits
+}
+
+// searchByRank responds like a node of protocol version 9 that reads the index of the query's order.
 func (w *queryWorld) searchByRank(m *wire.Message) *wire.Message {
 	q := search.Query(*m.Selection)
 	q.Above = []byte(max(string(q.Above), string(m.After)))
@@ -459,7 +524,9 @@ func (w *queryWorld) connect(indexedFields []string) {
 	set := ViewSet{Views: w.store.Views, Heard: true, Indexed: Indexed{Names: indexedFields}}
 	for i := range w.store.Layout.Nodes {
 		name := "db-" + strconv.Itoa(i)
-		set.Nodes = append(set.Nodes, Node{Name: name, Links: []*Link{newLink(name, never, nil)}})
+		link := newLink(name, never, nil)
+		link.version.Store(min(wire.Most, wire.FieldIndexes+w.random.Uint64N(3))) // a third are not upgraded yet
+		set.Nodes = append(set.Nodes, Node{Name: name, Links: []*Link{link}})
 	}
 	w.router = &Router{Config: Config{Deadline: never, Try: never, SlowRequest: never, Links: 1}, Layout: w.store.Layout,
 		Views: NewViews(set), gate: gateWith(0), metrics: NoMetrics()}
@@ -492,7 +559,7 @@ func (w *queryWorld) takeFrames() (frames []frameInFlight) {
 		for link := node.Links[0]; len(link.requests) > 0; {
 			r := <-link.requests
 			deliver := func(m *wire.Message) { r.reply <- reply{message: m, attempt: r.attempt, to: r.to} }
-			received := asReceived(w.t, r.message, wire.Most)
+			received := asReceived(w.t, r.message, link.version.Load())
 			frames = append(frames, frameInFlight{node: node.Name, request: received, deliver: deliver})
 		}
 	}

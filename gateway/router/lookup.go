@@ -3,7 +3,6 @@ package router
 import (
 	"bytes"
 	"cmp"
-	"math/bits"
 	"slices"
 
 	"tandem/gateway/api"
@@ -64,10 +63,18 @@ func finishLookup(router *Router, j *Job) error {
 		}
 	}
 
-	j.Result.Total = uint64(len(found))
-	setPage(j, firstRanked(page, len(page)))
+	j.Result.Total += uint64(len(found))
+	if j.plan.others != nil {
+		j.lookedUp, j.terms = append([]ranked{}, page...), j.plan.others
+		for _, id := range found { // such a user may satisfy another alternative too
+			j.terms = append(j.terms, search.Term{Field: "id", Op: search.NotEqual, Value: search.Quote(id), Then: 1})
+		}
+		return errReplan
+	}
+
+	setPage(j, page)
 	if len(page) == int(q.Limit) && j.plan.cursorIfFull {
-		j.Result.Next = api.EncodeCursor(page[len(page)-1].user.ID)
+		j.Result.Next = api.EncodeCursor(j.Result.Users[len(page)-1].ID)
 	}
 
 	return nil
@@ -75,7 +82,6 @@ func finishLookup(router *Router, j *Job) error {
 
 // checkLookups returns the first error of a wave, and notes its timing and its nodes in a result.
 func checkLookups(result *Result, w *Wave) error {
-	var touched uint64
 	for i := range w.Operations {
 		op := &w.Operations[i]
 		result.Timing = cmp.Or(op.Outcome.Timing, result.Timing)
@@ -86,12 +92,11 @@ func checkLookups(result *Result, w *Wave) error {
 			return errUnsuitable
 		}
 
-		touched |= 1 << op.Outcome.node
 		if op.unique != nil {
-			touched |= op.unique.touched
+			result.touched |= op.unique.touched
 		}
+		touch(result, op.Outcome.node)
 	}
-	result.NodesTouched = bits.OnesCount64(touched)
 
 	return nil
 }

@@ -58,9 +58,13 @@ type plan struct {
 	costs   Cost
 	start   string       // the id whose shard is read first, if any
 	lookups []lookup     // what FromUnique reads
-	indexed shard.Filter // what FromIndex looks for in the email or group index
-	rest    search.Query // what the source's users must match, and their order; it names any field index
+	indexed shard.Filter // what the query requires of the email and the group
+	rest    search.Query // what the source's users must match, and their order; it names an index if it uses any
 
+	// others selects the users whom the lookups do not find, and a search must. It is nil if the lookups find all.
+	others []search.Term
+
+	isCheap      bool // a search by indexes that is admitted like a list, until it has wasted search.CheapWork
 	fullPages    bool // a scan fills its page, however long that takes
 	mayFallBack  bool // a scan replaces an index that is missing or not ready
 	cursorIfFull bool // a lookup that fills its page returns a cursor, like any list
@@ -116,7 +120,7 @@ type uniqueValue struct {
 
 // findRequirements returns the requirements of a job's query. Of several unique values, it prefers a verified one.
 func findRequirements(j *Job, uniques []uniqueField) requirements {
-	need := requirements{terms: j.query.Search.Terms}
+	need := requirements{terms: j.terms}
 	for _, u := range uniques {
 		if slices.Contains(j.query.Empty, u.path) {
 			return requirements{hasEmptyValue: true}
@@ -224,54 +228,56 @@ func withOperator(terms []search.Term, i int, op search.Op) []search.Term {
 	return terms
 }
 
-// preferListing makes the plan of a scan read the shards, or the email or group index, if one of them can serve it.
+// preferListing turns the plan of a scan into a list, if the users of all shards, or those of one email or group, are
+// the result.
 func preferListing(p *plan, j *Job, need *requirements) {
-	isCovered := need.indexedTerms == len(p.rest.Terms) && p.rest.Order == "" // the source's users are the result
-	hasIndex := need.indexedTerms > 0 && !slices.Contains(j.unsuitable, FromIndex)
-
-	switch {
-	case isCovered && need.indexedTerms == 0:
-		p.source = FromShards
-	case hasIndex:
-		p.source = FromIndex
-		p.indexed = need.indexed
-		p.fullPages = true
-	default:
+	p.indexed = need.indexed
+	if isCovered := need.indexedTerms == len(p.rest.Terms) && p.rest.Order == ""; !isCovered {
 		return
 	}
 
-	if isCovered { // otherwise the scan remains, but examines only the index's users
-		p.step = stepList
-	}
 	switch {
-	case isCovered && IsLookup(need.indexed):
+	case need.indexedTerms == 0:
+		p.source = FromShards
+	case slices.Contains(j.unsuitable, FromIndex):
+		return
+	default:
+		p.source = FromIndex
+	}
+
+	p.step = stepList
+	switch {
+	case IsLookup(need.indexed):
 		p.costs = CostLookup
-	case isCovered && p.rest.Count:
+	case p.rest.Count:
 		p.costs = CostList
 	default:
 		p.costs = CostList | CostPage
 	}
 }
 
-// indexedFields returns the fields, as in a term, that have a field index which has not failed a job.
-func indexedFields(j *Job, indexed Indexed) (fields []string) {
+// indexedFields returns the fields, as in a term, that may have an index. Nodes do not announce those on email and
+// group.
+func indexedFields(indexed Indexed) []string {
+	fields := slices.Clone(shard.IndexNames[:])
 	for _, name := range indexed.Names {
-		if field := index.TermField(name); !slices.Contains(j.unsuitableFields, field) {
-			fields = append(fields, field)
-		}
+		fields = append(fields, index.TermField(name))
 	}
 
 	return fields
 }
 
-// withFieldIndex turns a scan into a plan that examines only the users whom the index of a field proposes, unless that
-// is "". The nodes limit its work, so it is admitted like a list.
-func withFieldIndex(p plan, field string) plan {
-	if field != "" {
-		p.source = FromIndex
-		p.rest.Index = field
+// withIndexes turns the plan of a scan into one that examines only the users whom indexes propose, if some fields'
+// indexes can serve it. The nodes choose among all that they have.
+func withIndexes(p plan, fields []string, wasted uint64) plan {
+	if fields == nil {
+		return p
+	}
+
+	p.source, p.rest.Index = FromIndex, fields[0]
+	if wasted <= search.CheapWork {
 		p.costs = CostList | CostPage
-		p.fullPages = true
+		p.isCheap, p.fullPages = true, true
 	}
 
 	return p

@@ -3,6 +3,7 @@ package router
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 	"math/rand/v2"
 	"time"
 
@@ -43,6 +44,16 @@ type Result struct {
 	NodesTouched int
 	Timing       *Timing // of a lookup; see Outcome
 	Phases       []Phase // of the other sources
+
+	touched uint64 // a bit for each of the NodesTouched of lookups and searches
+}
+
+// touch adds some nodes to those that have served a query.
+func touch(result *Result, nodes ...int) {
+	for _, node := range nodes {
+		result.touched |= 1 << node
+	}
+	result.NodesTouched = bits.OnesCount64(result.touched)
 }
 
 // Job is a query in progress, for a page or the count of some users. Its caller owns the limits on concurrent work and
@@ -73,13 +84,15 @@ type Job struct {
 	wave       *Wave       // of finishLookup
 
 	// What outlasts an attempt.
-	admitted         Cost
-	unsuitable       []Source
-	unsuitableFields []string // likewise, the fields of field indexes
-	excluded         Exclusions
-	failure          error // why the latest read of users failed
-	indexFailure     error // why the nodes' indexes did not serve: ErrBackfilling, ErrTooMany, errUnranked or another
-	scan             scan
+	terms        []search.Term // those of the query, or after a lookup its plan's others
+	lookedUp     []ranked      // the matches of that lookup
+	admitted     Cost
+	unsuitable   []Source
+	triedIndexes bool // a search by indexes has failed
+	excluded     Exclusions
+	failure      error // why the latest read of users failed
+	indexFailure error // why the nodes' indexes did not serve: ErrBackfilling, ErrTooMany, errUnranked or another
+	scan         scan
 }
 
 var (
@@ -99,18 +112,22 @@ var (
 
 	errUnranked   = errors.New("an ordered list has reached the users without a value")
 	errUnsuitable = errors.New("another source must serve the query")
+	errReplan     = errors.New("the rest of the query needs another plan")
 	errRetry      = errors.New("another replica may succeed")
 	errLargePage  = errors.New("the lookup has too many matches to go on without CostPage")
 )
 
 // NewJob returns the job for a query.
 func NewJob(q *api.ListQuery, caller Caller) Job {
-	if api.MayScanAll(q) {
+	j := Job{query: q, caller: caller, terms: q.Search.Terms, MayScanAll: api.MayScanAll(q)}
+	if j.MayScanAll {
 		// turn is 0: scans of the same replicas need half as much cache, and leave the others' alone.
-		return Job{query: q, caller: caller, Deadline: caller.Began + int64(caller.ScanTimeout), MayScanAll: true}
+		j.Deadline = caller.Began + int64(caller.ScanTimeout)
+	} else {
+		j.Deadline, j.turn = caller.Began+int64(caller.Timeout), rand.IntN(1<<16)
 	}
 
-	return Job{query: q, caller: caller, Deadline: caller.Began + int64(caller.Timeout), turn: rand.IntN(1 << 16)}
+	return j
 }
 
 // Hurry takes a job's patience away: unless it is a scan, it ends after Caller.Round.
@@ -159,15 +176,15 @@ func Advance(router *Router, j *Job) bool {
 		uniques := appendUniqueFields(make([]uniqueField, 0, 8), currentConstraints(router, j, now))
 		need := findRequirements(j, uniques)
 		j.plan = planQuery(j, &need)
-		if j.query.IsGeneral && j.plan.source != FromUnique {
+		if j.query.IsGeneral && j.plan.source != FromUnique && j.lookedUp == nil {
 			j.plan = planLookups(j, uniques, router.Views.Load().Views)
 		}
 		if j.plan.source == FromScan && !fitsInFrame(&j.plan.rest) {
 			j.plan = plan{source: FromScan, refusal: ErrLargeFilter}
 		}
-		if j.plan.source == FromScan && j.plan.step == stepScan {
-			fields := indexedFields(j, router.Views.Load().Indexed)
-			j.plan = withFieldIndex(j.plan, search.ChooseIndex(&j.plan.rest, fields))
+		if j.plan.source == FromScan && j.plan.step == stepScan && !j.triedIndexes {
+			fields := search.IndexesFor(&j.plan.rest, indexedFields(router.Views.Load().Indexed))
+			j.plan = withIndexes(j.plan, fields, j.scan.wasted)
 		}
 		if j.query.ForbidsScan && j.plan.source == FromScan && j.plan.refusal == nil {
 			j.plan = plan{source: FromScan, refusal: ErrScanRefused, rest: j.plan.rest} // ExplainScan reads rest
@@ -225,10 +242,12 @@ func prepareRetry(router *Router, j *Job) bool {
 	}
 
 	switch {
+	case j.Err == errReplan:
+		return true
 	case j.Err == errUnsuitable && isLookup && changed:
 		return true // a constraint with other options may have taken over
 	case j.Err == errUnsuitable && j.plan.rest.Index != "":
-		j.unsuitableFields = append(j.unsuitableFields, j.plan.rest.Index)
+		j.triedIndexes = true
 		return true
 	case j.Err == errUnsuitable, lacksIndex && j.plan.mayFallBack:
 		j.unsuitable = append(j.unsuitable, j.plan.source)

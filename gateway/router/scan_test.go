@@ -37,7 +37,7 @@ func TestNoProtocolDropsAParameter(t *testing.T) {
 			j := NewJob(&q, Caller{})
 			j.unsuitable = []Source{FromIndex}
 			j.plan = planQuery(&j, new(findRequirements(&j, nil)))
-			m := scanFrame(&j, (*wire.Selection)(&j.plan.rest), 1)
+			m := scanFrame(&j, &j.plan.rest)
 
 			for version := searchVersion(m); version <= wire.Most; version++ {
 				if got := termsAtNode(t, m, version); !slices.Equal(got, q.Search.Terms) {
@@ -55,12 +55,20 @@ func TestParametersOfProtocol5StillReachItsNodes(t *testing.T) {
 		"created_before": {"2027-01-31"}, "updated_after": {"2026-01-31"}})
 	j := NewJob(&q, Caller{})
 
-	if got := searchVersion(scanFrame(&j, (*wire.Selection)(&q.Search), 1)); got != wire.Attributes {
+	if got := searchVersion(scanFrame(&j, &q.Search)); got != wire.Attributes {
 		t.Errorf("the search needs protocol %d, want %d", got, wire.Attributes)
 	}
 	if got := reflect.TypeFor[wire.Query]().NumField(); got != 5 {
 		t.Errorf("wire.Query has %d fields, but its codec is frozen at 5; add a row to api.Parameters instead", got)
 	}
+}
+
+// scanFrame returns a job's frame for one shard.
+func scanFrame(j *Job, q *search.Query) *wire.Message {
+	m := &wire.Message{Kind: wire.Search, Selection: (*wire.Selection)(q)}
+	fitToOneShard(j, m, 1)
+
+	return m
 }
 
 // asReceived returns a message as a node decodes it in a protocol version.

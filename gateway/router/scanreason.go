@@ -36,13 +36,8 @@ func ExplainScan(router *Router, j *Job) {
 		}
 	}
 
-	var serving []string
-	if field := search.ChooseIndex(&q, fields); field != "" {
-		serving = []string{field}
-	}
-
 	var needs neededIndexes
-	for _, field := range serving {
+	for _, field := range search.IndexesFor(&q, fields) {
 		switch name := indexName(field); {
 		case !index.IsField(name):
 			needs.builtIn = append(needs.builtIn, name)

@@ -79,7 +79,8 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 		case busy != nil:
 			last = busy
 		case err != nil:
-			last = reportFailedRead(node, replicas, m, s, &scanned, err, walk.IsCorrupt(&scanned, err))
+			last = reportFailedRead(node, replicas, m.ID, &scanned, shard.IndexFor(&filter), err,
+				walk.IsCorrupt(&scanned, err))
 		case confirmed != nil:
 			last = awaitConfirmation(m.ID, confirmed)
 			confirmed = nil

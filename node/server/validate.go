@@ -28,8 +28,10 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, conn *bus.Conn, m *wi
 	var err error
 	switch m.Kind {
 	case wire.Ping, wire.Get, wire.Write:
-	case wire.List, wire.Search:
+	case wire.List:
 		err = checkLimit(m)
+	case wire.Search:
+		err = cmp.Or(checkLimit(m), checkSearchSet(m))
 	case wire.ListBy:
 		err = cmp.Or(checkLimit(m), checkFilter(m))
 	case wire.Count:
@@ -58,7 +60,7 @@ func badRequest(m *wire.Message, err error) *wire.Message {
 
 // firstAbsentShard returns the first shard that a frame names and of which this node has no replica.
 func firstAbsentShard(replicas *bus.Replicas, m *wire.Message) (s uint64, found bool) {
-	if isRequestForOneShard(m.Kind) || isReplication(m.Kind) {
+	if (isRequestForOneShard(m.Kind) && len(m.Set) == 0) || isReplication(m.Kind) {
 		return m.Shard, !hasReplica(replicas, m.Shard)
 	}
 
@@ -81,8 +83,28 @@ func hasReplica(replicas *bus.Replicas, s uint64) bool {
 }
 
 func checkLimit(m *wire.Message) error {
-	if m.Limit < 1 || m.Limit > maxLimit {
-		return fmt.Errorf("expected a limit of 1 to %d, found %d", maxLimit, m.Limit)
+	most := uint64(maxLimit)
+	if len(m.Set) > 0 {
+		most++ // to show that another page follows
+	}
+	if m.Limit < 1 || m.Limit > most {
+		return fmt.Errorf("expected a limit of 1 to %d, found %d", most, m.Limit)
+	}
+
+	return nil
+}
+
+// checkSearchSet checks the shards of a search, if it names any besides Message.Shard.
+func checkSearchSet(m *wire.Message) error {
+	least := m.Shard
+	for _, s := range m.Set {
+		switch {
+		case m.Selection.Index == "":
+			return errors.New("only a search by an index can have a list of shards")
+		case s < least:
+			return fmt.Errorf("expected ascending shards from %d on, found %d", least, s)
+		}
+		least = s + 1
 	}
 
 	return nil

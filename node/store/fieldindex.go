@@ -2,8 +2,13 @@ package store
 
 import "tandem/shard"
 
-// WalkIndex returns a walk over the field index in a slot. start is a record, or would precede or follow some.
-func WalkIndex(scan Scan, slot shard.Index, start string, backward bool) Walk {
+// WalkIndex returns a walk over the index in a slot. start is a record, or would precede or follow some. A raw walk
+// needs one iterator instead of two, but also returns the records that a range deletion has wiped.
+func WalkIndex(scan Scan, slot shard.Index, start string, backward, raw bool) Walk {
+	if raw {
+		scan.live = nil
+	}
+
 	return Walk{scan: scan, start: append([]byte{slotPrefix(slot)}, start...), backward: backward}
 }
 

@@ -98,7 +98,7 @@ func TestAnIndexIsWalkedInBothDirections(t *testing.T) {
 
 		for backward, start := range map[bool]string{false: r.From, true: r.To} {
 			var got []string
-			w := WalkIndex(scan, slot, start, backward)
+			w := WalkIndex(scan, slot, start, backward, false)
 			for Advance(&w) {
 				record, inIndex := IndexRecord(w.Key, slot)
 				if !inIndex || string(record) < r.From || string(record) >= r.To {

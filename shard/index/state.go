@@ -111,15 +111,3 @@ func InUse(p Progress) (n int) {
 
 	return n
 }
-
-// ReadySlot returns the slot in which a replica has the index of a field, as in a search.Term. ok is false unless that
-// index can serve queries.
-func ReadySlot(s *State, field string) (slot shard.Index, ok bool) {
-	for i := shard.NumIndexes; i < Slots; i++ {
-		if Has(s.Ready, i) && TermField(s.Fields[i]) == field {
-			return i, true
-		}
-	}
-
-	return 0, false
-}

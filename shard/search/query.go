@@ -18,10 +18,13 @@ type Query struct {
 
 	Above, Below []byte // exclusive bounds on a user's Rank; empty for none
 
-	Index string // the field, as in Term, whose index proposes the users to examine; "" for a scan
+	// Index is a field, as in Term, whose index can serve the query, or "" for a scan. A replica of protocol version 9
+	// reads that index. A later one chooses among all that it has.
+	Index string
 }
 
-// IsRanked reports whether the users of a query are examined in its order, rather than in the stored order.
+// IsRanked reports whether a search of a single shard returns its users in the query's order, rather than in the stored
+// order.
 func IsRanked(q *Query) bool { return q.Index != "" && q.Index == q.Order }
 
 // Term is one test of a user. A list of terms is a branching program: Then or Else says how many terms to advance, and

@@ -2,82 +2,15 @@ package search
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"tandem/shard"
 )
-
-// An index only proposes candidates, and Matches decides. So the functions here may include too many users, but must
-// never leave out one whom the query selects (rule R109).
-
-// access says how far an index narrows down the users. Higher is better.
-type access uint8
-
-const (
-	byScan access = iota
-	byOrder
-	byRange
-	byOrderedRange
-	byValue
-)
-
-// maxLooseSeparators limits the spaces and pluses of a HasLooseText that uses an index. Each doubles the spellings.
-const maxLooseSeparators = 3
-
-// ChooseIndex returns the one among some indexed fields that promises to serve a query best, or "" if none helps.
-func ChooseIndex(q *Query, fields []string) (chosen string) {
-	best := byScan
-
-	for _, field := range fields {
-		// from[i] is the worst access to a user who is selected from term i on. Jumps lead forward, so start at the end.
-		from := make([]access, len(q.Terms)+1)
-		for i, t := range slices.Backward(q.Terms) {
-			from[i] = byValue
-			if t.Then > 0 {
-				from[i] = max(accessOf(&t, field), from[i+int(t.Then)])
-			}
-			if t.Else > 0 {
-				from[i] = min(from[i], from[i+int(t.Else)])
-			}
-		}
-
-		found := from[0]
-		switch {
-		case field == q.Order && found == byScan:
-			found = byOrder
-		case field == q.Order && found == byRange:
-			found = byOrderedRange
-		}
-		if found > best {
-			best, chosen = found, field
-		}
-	}
-
-	return chosen
-}
-
-// accessOf returns how the index of a field finds the users who satisfy a term.
-func accessOf(t *Term, field string) access {
-	parent, key, isNested := strings.Cut(t.Field, pathSeparator)
-	isKeyTest := isNested && t.Op == Present && !strings.Contains(key, pathSeparator)
-	separators := strings.Count(t.Value, "+") + strings.Count(t.Value, " ")
-
-	switch {
-	case parent != field, isNested && !isKeyTest:
-		return byScan
-	case isKeyTest, t.Op == Equal, t.Op == Has, t.Op == HasText:
-		return byValue
-	case t.Op == HasLooseText && separators <= maxLooseSeparators:
-		return byValue
-	case t.Op == Less, t.Op == Less|Equal, t.Op == Greater, t.Op == Greater|Equal:
-		return byRange
-	case t.Op == StartsWith && strings.HasPrefix(t.Value, `"`):
-		return byRange
-	}
-
-	return byScan
-}
 
 // Range is the records of an index from From up to, but excluding, To. A record is an index value and a user's
 // position. In a list, ranges ascend and do not overlap.
@@ -88,38 +21,66 @@ const lastPosition = "\xff\xff"
 
 var (
 	allRecords = Range{"", noValue + lastPosition}
-	ranked     = Range{"", elementMark}
-	unranked   = Range{elementMark, allRecords.To}
+
+	// absent stands for the users who lack the field. A sparse index has no record of them.
+	absent = Range{allRecords.To, allRecords.To + lastPosition}
+
+	everyone = Range{"", absent.To}
+	ranked   = Range{"", elementMark}
+	unranked = Range{elementMark, absent.To}
 )
 
 // Only returns the records of one index value.
 func Only(value string) Range { return Range{value, value + lastPosition} }
 
-// Ranges returns where the index of a field has a record of every user whom a query selects.
-func Ranges(m *Matcher, field string) []Range {
-	from := make([][]Range, len(m.steps)+1) // as in ChooseIndex
-	from[len(m.steps)] = []Range{allRecords}
+// limit is what one term says about the records of the users who satisfy it, in one index.
+type limit struct {
+	within Range   // all their records are in this range
+	among  []Range // unless nil, each of them has a record in one of these, and may have others
+}
 
-	for i, s := range slices.Backward(m.steps) {
-		var holds, fails []Range
-		if s.Then > 0 {
-			holds = from[i+int(s.Then)]
-		}
-		if s.Else > 0 {
-			fails = from[i+int(s.Else)]
-		}
+// onlyValue returns the records of the email or group for which a step tests. Their values are encoded as node/store
+// describes.
+func onlyValue(s *step) Range {
+	if s.Field == "email" {
+		return Only(string(binary.BigEndian.AppendUint32(nil, shard.EmailHash(string(s.key[1:])))))
+	}
+	group, _ := strconv.ParseInt(s.Value, 10, 64)
 
-		switch {
-		case len(holds) == 0, s.caseless, accessOf(&s.Term, field) == byScan:
-		case s.operator.members: // the later terms may be satisfied by another record of the user
-			holds = memberRanges(&s)
-		default: // the user has only one record
-			holds = intersect(holds, comparedRange(&s))
+	return Only(string(binary.AppendVarint(nil, group)))
+}
+
+// narrow combines the limits of some terms in one index. ifHolds[i] has a record of each user who satisfies term i and
+// goes on to be selected, and selected has one of each selected user.
+//
+// Jumps lead forward, so it starts at the end. Take (n<3 OR n=7) AND n>1, in the index of n:
+//
+//	index  term  then  else  ifHolds  from here on
+//	2      n>1   1     0     (1, ∞)   (1, ∞)
+//	1      n=7   1     0     7        7
+//	0      n<3   2     1     (1, 3)   (1, 3) and 7
+func narrow(terms []Term, limits []limit) (ifHolds [][]Range, selected []Range) {
+	ifHolds = make([][]Range, len(terms))
+	from := make([][]Range, len(terms)+1)
+	from[len(terms)] = []Range{everyone}
+
+	for i, t := range slices.Backward(terms) {
+		// A jump of 0 rejects, and from[i] is still empty.
+		afterThen, afterElse := from[i+int(t.Then)], from[i+int(t.Else)]
+
+		ifHolds[i] = intersect(afterThen, limits[i].within)
+		if limits[i].among != nil && len(afterThen) > 0 { // another record of the user may satisfy the later terms
+			ifHolds[i] = merge(limits[i].among)
 		}
-		from[i] = merge(slices.Concat(holds, fails))
+		from[i] = merge(slices.Concat(ifHolds[i], afterElse))
 	}
 
-	return from[0]
+	return ifHolds, from[0]
+}
+
+// NeedsAbsent reports whether the users who lack an index's field may be among those of some ranges.
+func NeedsAbsent(ranges []Range) bool {
+	return len(ranges) > 0 && ranges[len(ranges)-1].To > absent.From
 }
 
 // comparedRange returns the records of the users who satisfy a comparison or a prefix.
@@ -148,7 +109,7 @@ func comparedRange(s *step) Range {
 func memberRanges(s *step) []Range {
 	ranges := []Range{Only(crowdedValue)}
 	if s.Op == Present {
-		key := appendKey(nil, strings.TrimSuffix(s.path[1], ":"))
+		key := appendKey(nil, strings.TrimSuffix(s.path[len(s.path)-1], ":"))
 		return append(ranges, Only(string(appendRank([]byte(keyMark), key, false))))
 	}
 

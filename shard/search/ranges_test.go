@@ -40,6 +40,11 @@ func everyTerm() (terms []Term) {
 	return append(terms, Term{Field: org, Op: Equal | Caseless, Value: `"A"`}, Term{Field: "group", Op: Equal, Value: "0"})
 }
 
+// rangesOf returns where the index on org has the users whom some terms select.
+func rangesOf(terms []Term) []Range {
+	return PlansFor(NewMatcher(&Query{Terms: terms, Order: org}), []string{org}).Order.Ranges
+}
+
 func TestRangesHaveEveryMatch(t *testing.T) {
 	jump := func(t Term, then, otherwise uint64) Term {
 		t.Then, t.Else = then, otherwise
@@ -59,12 +64,12 @@ func TestRangesHaveEveryMatch(t *testing.T) {
 	proofs := 0
 	for _, program := range programs {
 		m := NewMatcher(&Query{Terms: program})
-		ranges := Ranges(m, org)
+		ranges := rangesOf(program)
 
 		for _, value := range slices.Concat(scalars, containers) {
 			matches := Matches(m, &shard.Record{Attributes: `{"org":` + value + `}`})
-			proposed := false
-			for _, listed := range IndexValues(nil, "attributes.org", FieldValue{JSON: value}, false) {
+			proposed := value == "null" && NeedsAbsent(ranges)
+			for _, listed := range IndexValues(nil, "attributes.org", FieldValue{JSON: value}, true) {
 				v := listed.Text
 				record := v + "\xff\x02id"
 				proposed = proposed || slices.ContainsFunc(ranges, func(r Range) bool { return r.From <= record && record < r.To })
@@ -90,12 +95,12 @@ func TestRangesLeaveOutOtherValues(t *testing.T) {
 		terms []Term
 		want  []string
 	}{
-		{[]Term{{org, Equal, `12.0`, 1, 0}}, []string{`12`, `1.2e1`}},
-		{[]Term{{org, Greater, `-1`, 1, 0}, {org, Less, `12.5`, 1, 0}}, []string{`0`, `12`, `1.2e1`}},
-		{[]Term{{org, StartsWith, `"a"`, 1, 0}}, []string{`"a"`, `"a\u0000"`, `"a b"`, `"a+b"`, `"ab"`}},
-		{[]Term{{org, HasLooseText, `"a+b"`, 1, 0}}, []string{`"a b"`, `"a+b"`, `[true,"a+b"]`, crowded()}},
+		{all(test(org, Equal, `12.0`)), []string{`12`, `1.2e1`}},
+		{all(test(org, Greater, `-1`), test(org, Less, `12.5`)), []string{`0`, `12`, `1.2e1`}},
+		{all(test(org, StartsWith, `"a"`)), []string{`"a"`, `"a\u0000"`, `"a b"`, `"a+b"`, `"ab"`}},
+		{all(test(org, HasLooseText, `"a+b"`)), []string{`"a b"`, `"a+b"`, `[true,"a+b"]`, crowded()}},
 	} {
-		ranges := Ranges(NewMatcher(&Query{Terms: c.terms}), org)
+		ranges := rangesOf(c.terms)
 		got := slices.DeleteFunc(slices.Concat(scalars, containers), func(value string) bool {
 			return !slices.ContainsFunc(IndexValues(nil, "attributes.org", FieldValue{JSON: value}, false), func(v IndexValue) bool {
 				return len(intersect(ranges, Only(v.Text))) > 0
@@ -103,29 +108,6 @@ func TestRangesLeaveOutOtherValues(t *testing.T) {
 		})
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%v: got %.20q, want %.20q", c.terms, got, c.want)
-		}
-	}
-}
-
-func TestChooseIndexPrefersTheNarrowest(t *testing.T) {
-	equal, after := Term{org, Equal, `"a"`, 1, 0}, Term{"created", Greater, "5", 1, 0}
-	for name, c := range map[string]struct {
-		query Query
-		want  string
-	}{
-		"a value before an order":      {Query{Terms: []Term{after, equal}, Order: "created"}, org},
-		"a range before a bare order":  {Query{Terms: []Term{after}, Order: org}, "created"},
-		"a range in the order":         {Query{Terms: []Term{{org, Less, `"a"`, 1, 0}, after}, Order: "created"}, "created"},
-		"a bare order":                 {Query{Order: "created"}, "created"},
-		"no condition":                 {Query{}, ""},
-		"a negation":                   {Query{Terms: []Term{{org, Equal, `"a"`, 0, 1}}}, ""},
-		"an alternative in two fields": {Query{Terms: []Term{{org, Equal, `"a"`, 2, 1}, after}}, ""},
-		"ignored case":                 {Query{Terms: []Term{{org, Equal | Caseless, `"a"`, 1, 0}}}, ""},
-		"a nested value":               {Query{Terms: []Term{{Path(org, "city"), Equal, `"a"`, 1, 0}}}, ""},
-		"too many spellings":           {Query{Terms: []Term{{org, HasLooseText, `"a+b+c d+e"`, 1, 0}}}, ""},
-	} {
-		if got := ChooseIndex(&c.query, []string{org, "created"}); got != c.want {
-			t.Errorf("%s: got the index %q, want %q", name, got, c.want)
 		}
 	}
 }

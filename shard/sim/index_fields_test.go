@@ -148,25 +148,36 @@ type simListing struct {
 	isNull bool
 }
 
-// searchFields runs a random query on each field index that may serve one from a scan.
+// searchFields runs a random query for each field index that may serve one from a scan.
 func (w *simWorld) searchFields(n *simNode, s int, scan *simScan) {
 	users := inOrder(scan.users)
 
-	for _, field := range simFields {
-		slot, isReady := index.ReadySlot(&scan.state, index.TermField(field))
-		if !isReady || len(users) == 0 {
+	var ready readyIndexes
+	for slot := shard.NumIndexes; slot < index.Slots && len(users) > 0; slot++ {
+		name, stored := scan.state.Fields[slot], &scan.indexes.built
+		if !index.Has(scan.state.Ready, slot) {
 			continue
 		}
-
-		stored := &scan.indexes.built
-		if stored.Fields[slot] != field || stored.Progress[slot] != index.Complete {
-			w.fail("node %d shard %d: the index of %s serves a query, but RocksDB has %v", n.number, s, field, *stored)
+		if stored.Fields[slot] != name || stored.Progress[slot] != index.Complete {
+			w.fail("node %d shard %d: the index of %s serves a query, but RocksDB has %v", n.number, s, name, *stored)
 		}
-		q := search.Query{Terms: w.drawTerms(field, users), Index: index.TermField(field)}
-		if problem := w.searchProblem(scan, slot, &q); problem != "" {
+		ready.slots, ready.fields = append(ready.slots, slot), append(ready.fields, index.TermField(name))
+	}
+
+	for _, name := range simFields {
+		if !slices.Contains(ready.fields, index.TermField(name)) {
+			continue
+		}
+		q := search.Query{Terms: w.drawTerms(name, users), Order: index.TermField(name)}
+		if problem := w.searchProblem(scan, &ready, &q); problem != "" {
 			w.fail("R109: node %d shard %d: the query %+v %s", n.number, s, q, problem)
 		}
 	}
+}
+
+type readyIndexes struct {
+	slots  []shard.Index
+	fields []string // as in a term
 }
 
 // drawTerms returns up to three terms in any combination of AND, OR and NOT. Most are about one field.
@@ -214,21 +225,51 @@ func (w *simWorld) drawTerm(field string, u *shard.Record) search.Term {
 	return term
 }
 
-// searchProblem describes how the index in a slot would give a query another result than a scan, or returns "".
-func (w *simWorld) searchProblem(scan *simScan, slot shard.Index, q *search.Query) string {
-	matcher := search.NewMatcher(q)
-	ranges := search.Ranges(matcher, q.Index)
-	wantsValueless := len(ranges) > 0 && ranges[len(ranges)-1].To > search.FirstUnranked
-	scans := index.Has(scan.state.Sparse, slot) && wantsValueless
+// searchProblem describes how one of the plans of an ordered query would give another result than a scan, or returns "".
+func (w *simWorld) searchProblem(scan *simScan, ready *readyIndexes, q *search.Query) string {
+	plans := search.PlansFor(search.NewMatcher(q), ready.fields)
+	matcher := search.NewMatcher(&search.Query{Terms: q.Terms})
 
+	scans := index.Has(scan.state.Sparse, ready.slots[plans.Order.Index]) && search.NeedsAbsent(plans.Order.Ranges)
+	if problem := w.planProblem(scan, ready, matcher, []search.Access{plans.Order}, scans); problem != "" {
+		return problem
+	}
+
+	costs := make([]int, len(q.Terms))
+	for i, access := range plans.Terms {
+		if costs[i] = len(access.Ranges); access.Index == search.NoIndex {
+			costs[i] = search.Unusable
+		}
+	}
+	chosen, cost := search.Cheapest(q.Terms, costs)
+	if cost == search.Unusable {
+		return ""
+	}
+
+	var union []search.Access
+	for _, term := range chosen {
+		union = append(union, plans.Terms[term])
+	}
+	if len(union) > 1 {
+		w.counters["field index: a search is a union"]++
+	}
+
+	return w.planProblem(scan, ready, matcher, union, false)
+}
+
+// planProblem is searchProblem for one plan. scans means that a scan will find the users who have no record.
+func (w *simWorld) planProblem(scan *simScan, ready *readyIndexes, matcher *search.Matcher, plan []search.Access,
+	scans bool) string {
 	proposed, proven := map[string]bool{}, map[string]bool{}
 	for record := range scan.indexes.records {
 		_, bucket := shard.ShardOf(w.plan.layout, record.id)
 		key := record.text + string(shard.AppendKey(nil, bucket, record.id)[1:])
 		hasKey := func(r search.Range) bool { return r.From <= key && key < r.To }
-		if record.index == slot && slices.ContainsFunc(ranges, hasKey) {
-			proposed[record.id] = true
-			proven[record.id] = proven[record.id] || search.Proves(matcher, q.Index, record.text)
+		for _, access := range plan {
+			if record.index == ready.slots[access.Index] && slices.ContainsFunc(access.Ranges, hasKey) {
+				proposed[record.id] = true
+				proven[record.id] = proven[record.id] || search.Proves(matcher, ready.fields[access.Index], record.text)
+			}
 		}
 	}
 
@@ -237,7 +278,7 @@ func (w *simWorld) searchProblem(scan *simScan, slot shard.Index, q *search.Quer
 		case matches && !proposed[u.ID] && scans:
 			w.counters["field index: a sparse one leaves a user to a scan"]++
 		case matches && !proposed[u.ID]:
-			return fmt.Sprintf("selects %+v, who has no record in the ranges %q", u, ranges)
+			return fmt.Sprintf("selects %+v, who has no record in the plan %+v", u, plan)
 		case !matches && proven[u.ID]:
 			return fmt.Sprintf("does not select %+v, but a count would include that user unread", u)
 		case proven[u.ID]:

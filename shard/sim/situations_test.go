@@ -36,6 +36,7 @@ func TestSimIndexes(t *testing.T) {
 		"entries follow a backfill's scan", "an entry without the old values makes it stale",
 		"record derived from a snapshot")
 	report.require(t, "field index: ", "a search finds a user", "a search skips a user", "a record proves a match",
+		"a search is a union",
 		"a slot passes to another field", "an entry that does not name it makes it stale",
 		"record derived from a snapshot", "a sparse one leaves a user to a scan")
 

@@ -11,7 +11,7 @@ import (
 // search responds to a search frame. It examines at most MaxPage users, as a node does that runs out of time.
 func (s *Store) search(m *wire.Message) *wire.Message {
 	if m.Selection != nil && m.Selection.Index != "" {
-		return &wire.Message{Kind: wire.Error, Code: wire.Backfilling, Text: "the fake has no field indexes"}
+		return s.searchIndexes(m)
 	}
 
 	page := s.page(&wire.Message{Kind: wire.List, Shard: m.Shard, After: m.After, Limit: uint64(s.MaxPage)})
@@ -32,6 +32,42 @@ func (s *Store) search(m *wire.Message) *wire.Message {
 			hits.Users++
 		} else if matches {
 			hits.Records = append(hits.Records, user)
+		}
+	}
+	return hits
+}
+
+// searchIndexes responds to a search by the index on email or group, with all that fits in the page.
+func (s *Store) searchIndexes(m *wire.Message) *wire.Message {
+	q := search.Query(*m.Selection)
+	var fields []string
+	for i, name := range shard.IndexNames {
+		if shard.HasIndex(s.Indexes, shard.Index(i)) {
+			fields = append(fields, name)
+		}
+	}
+	if len(m.Set) == 0 || search.IndexesFor(&q, fields) == nil {
+		return &wire.Message{Kind: wire.Error, Code: wire.NoIndex, Text: "the fake has no index for this search"}
+	}
+
+	hits, matcher := &wire.Message{Kind: wire.Hits}, search.NewMatcher(&q)
+	for i, at := range m.Set {
+		hits.Shard = at
+		rest := &wire.Message{Kind: wire.List, Shard: at, Limit: uint64(len(s.Users))}
+		if i == 0 {
+			rest.After = m.After
+		}
+
+		for _, user := range s.page(rest).Records {
+			if matches := search.Matches(matcher, (*shard.Record)(&user)); matches && q.Count {
+				hits.Users++
+			} else if matches {
+				hits.Records = append(hits.Records, user)
+			}
+			if uint64(len(hits.Records)) == m.Limit {
+				hits.More, hits.After = true, []byte(user.ID)
+				return hits
+			}
 		}
 	}
 	return hits

@@ -126,7 +126,7 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 func (s *Store) checkRole(name string, m *wire.Message) *wire.Message {
 	set := m.Set
 	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.List || m.Kind == wire.ListBy ||
-		m.Kind == wire.Search {
+		(m.Kind == wire.Search && len(set) == 0) {
 		set = []uint64{m.Shard}
 	}
 

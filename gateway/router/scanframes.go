@@ -1,0 +1,148 @@
+package router
+
+import (
+	"tandem/gateway/api"
+	"tandem/shard"
+	"tandem/shard/search"
+	"tandem/wire"
+)
+
+const (
+	framesPerNode      = 2   // in flight for one scan
+	indexFramesPerNode = 6   // likewise by indexes, whose frames are short
+	minFrameUsers      = 256 // with fewer, a small page could need many frames
+
+	// maxFrameShards bounds the disk reads before a node can respond: an order needs one in each shard.
+	maxFrameShards = 16
+)
+
+// planScan returns the next frames of a search, or none if it is complete. nodes has the node for each shard.
+//
+// A frame by indexes has as many of a node's shards as it can, because each has little work. A scan keeps a frame busy
+// with one shard.
+func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFrame) {
+	progress := &j.scan
+	selection := wire.Selection(j.plan.rest)
+	if page := int(j.query.Limit); selection.Order != "" && len(progress.best) > page {
+		selection.Below = progress.best[page].rank
+		finishShardsPast(progress, string(selection.Below))
+	}
+
+	perNode := framesPerNode
+	if selection.Index != "" {
+		perNode = indexFramesPerNode
+	}
+
+	// The users without a value to order by come last, and cost much more to find. So they wait for all others.
+	rankedRemain := hasRankedUsersLeft(progress)
+
+	var sent [shard.MaxNodes]int
+	var open [shard.MaxNodes]*wire.Message // a node's latest frame, if that can take further shards
+	for s, node := range nodes {
+		rest := &progress.shards[s]
+		if waits := rankedRemain && rest.above >= search.FirstUnranked; rest.done || waits {
+			continue
+		}
+		room := roomFor(j, s)
+		if room <= 0 {
+			break
+		}
+
+		if m := open[node]; m != nil && canJoin(m, rest) {
+			m.Set = append(m.Set, uint64(s))
+			continue
+		}
+		if sent[node] == perNode || (len(frames) > 0 && !parallel) {
+			continue
+		}
+
+		own := selection
+		own.Above = []byte(rest.above)
+		m := &wire.Message{Kind: wire.Search, Shard: uint64(s), After: []byte(rest.after), Selection: &own}
+		if own.Index != "" && protocolOf(&set.Nodes[node]) >= wire.SharedSearches {
+			m.Set, m.Limit = []uint64{m.Shard}, uint64(room)
+			m.Shard, m.Wasted = uint64(firstUnfinished(progress)), progress.wasted
+		} else {
+			fitToOneShard(j, m, room)
+		}
+
+		// After a rejection, a frame for each shard shows which of them the node cannot serve.
+		if open[node] = nil; m.Set != nil && j.excluded.split[node] == unsplit {
+			open[node] = m
+		}
+		sent[node]++
+		frames = append(frames, NodeFrame{node: node, message: m})
+	}
+
+	return frames
+}
+
+// roomFor returns how many further matches of shard s a job's page can use.
+func roomFor(j *Job, s int) int {
+	switch q := &j.plan.rest; {
+	case q.Count:
+		return 1
+	case q.Order == "":
+		return int(j.query.Limit) - matchesThrough(j.scan.best, s)
+	}
+
+	return int(j.query.Limit) + 1 - matchesUpTo(j.scan.best, j.scan.shards[s].above)
+}
+
+// canJoin reports whether a frame can search the rest of a further shard. Its After applies only to its first.
+func canJoin(m *wire.Message, rest *remainder) bool {
+	return len(m.Set) < maxFrameShards && rest.after == "" && rest.above == string(m.Selection.Above)
+}
+
+// protocolOf returns the protocol version of the link that carries a node's searches, or 0 before its first connection.
+func protocolOf(node *Node) uint64 {
+	if len(node.Links) == 0 {
+		return 0
+	}
+
+	return node.Links[len(node.Links)-1].version.Load()
+}
+
+// fitToOneShard completes the frame of a scan, or that of a search by an index for a node that takes no Set.
+func fitToOneShard(j *Job, m *wire.Message, room int) {
+	q, page := (*search.Query)(m.Selection), int(j.query.Limit)
+	filter := j.query.Filter
+
+	switch isBuiltIn := q.Index == "email" || q.Index == "group"; {
+	case isBuiltIn && j.plan.indexed.Fields != 0: // such a node can only list their users, whom the router then tests
+		m.Kind, m.Selection = wire.ListBy, nil
+		m.Limit, filter = minFrameUsers, j.plan.indexed
+	case search.IsRanked(q): // twice the shard's share of the page usually saves a second frame
+		m.Limit, m.After = uint64(min(2*page/len(j.scan.shards)+3, page)), nil
+	case q.Order != "" || q.Count: // users are stored in hash order, so each frame about halves those within the bound
+		m.Limit = uint64(max(page, minFrameUsers))
+	default:
+		m.Limit = uint64(room)
+	}
+	m.Fields, m.Record = filter.Fields, wire.Record{Email: filter.Email, Group: filter.Group}
+
+	// A node of protocol version 5 gets only the Query, so a frame has one only if it holds all conditions.
+	if q.Index == "" && !j.plan.fullPages && api.FitsInSimple(j.query) {
+		m.Query = (*wire.Query)(&j.query.Simple)
+	}
+}
+
+// searchVersion returns the first protocol version that can carry a search. It is not sent to an older node, but fails
+// with ErrNoSearch.
+func searchVersion(m *wire.Message) uint64 {
+	if m.Query != nil {
+		return wire.Attributes
+	}
+
+	version := uint64(wire.Selections)
+	if len(m.Set) > 0 {
+		version = wire.SharedSearches
+	} else if m.Selection.Index != "" {
+		version = wire.FieldIndexes
+	}
+	for _, t := range m.Selection.Terms {
+		version = max(version, search.OperatorOf(t.Op).Since)
+	}
+
+	return version
+}

@@ -1,0 +1,116 @@
+package server
+
+import (
+	"slices"
+	"time"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/node/walk"
+	"tandem/shard"
+	"tandem/shard/index"
+	"tandem/shard/search"
+	"tandem/shard/views"
+	"tandem/wire"
+	"tandem/wire/host"
+)
+
+// serveIndexSearch is like serveSearch, but examines only the users whom indexes propose, and in all shards of the
+// frame together. It too stops after searchTime, however many shards are left.
+func serveIndexSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
+	if rejection := admitSearch(node, clients, conn, m); rejection != nil {
+		bus.Deliver(conn, bus.Responses{Message: rejection})
+		return
+	}
+	defer releasePage(clients, conn)
+
+	q := (*search.Query)(m.Selection)
+	if len(q.Terms) == 0 {
+		q.Terms = search.Compile(bus.FilterOf(m), (*search.SimpleQuery)(m.Query), nil)
+	}
+
+	shards, response := openShards(replicas, m)
+	indexes := walk.ReadyIndexes(shards)
+	if response == nil && search.IndexesFor(q, indexes.Fields) == nil {
+		response = lackOfIndex(node, m)
+	}
+	if response == nil {
+		response = reserveScan(clients, m.ID, nil)
+	}
+
+	began := time.Now()
+	if response == nil {
+		matcher := search.NewMatcher(q)
+		s := walk.NewIndexSearch(node.Layout, m, shards, indexes, matcher, search.PlansFor(matcher, indexes.Fields))
+		for until := host.Clock() + int64(searchTime); response == nil; {
+			switch walk.NextTurn(s, until) {
+			case walk.Sampling:
+				walk.Sample(s)
+			case walk.ReadingByRank:
+				walk.ReadByRank(s)
+			case walk.ExaminingByRank:
+				walk.ExamineByRank(s)
+			case walk.ReadingByKey:
+				walk.ReadByKey(s)
+			case walk.ExaminingByKey:
+				walk.ExamineByKey(s)
+			case walk.Finished:
+				response = walk.Hits(s)
+			}
+		}
+		<-clients.Scans
+
+		if s.Err != nil {
+			response = reportFailedRead(node, replicas, m.ID, s.Scan, s.Slot, s.Err, walk.IsCorrupt(s.Scan, s.Err))
+		}
+	}
+
+	for i := range shards {
+		store.CloseScan(shards[i].Scan)
+	}
+	pauseAfter(node, began)
+	deliverPage(conn, encodePage(conn.Codec, response))
+}
+
+// openShards opens a scan of each shard of a search, which the caller must close. It returns an error frame unless all
+// replicas confirm them (rules R1, R2).
+func openShards(replicas *bus.Replicas, m *wire.Message) (shards []bus.ShardScan, rejection *wire.Message) {
+	set := m.Set
+	if len(set) == 0 {
+		set = []uint64{m.Shard}
+	}
+
+	opened, confirmed := make(chan bus.ShardScan, len(set)), make(chan shard.Reply, len(set))
+	for _, s := range set {
+		request := bus.ScanRequest{Shard: int(s), Purpose: bus.ScanIndex, Opened: opened, Confirmed: confirmed}
+		replicas.ByShard[s].Scans <- request
+	}
+
+	shards = make([]bus.ShardScan, len(set))
+	for range set {
+		scanned := <-opened
+		shards[slices.Index(set, uint64(scanned.Shard))] = scanned
+	}
+	for i := 0; i < len(set) && rejection == nil; i++ {
+		rejection = awaitConfirmation(m.ID, confirmed)
+	}
+
+	return shards, rejection
+}
+
+// lackOfIndex returns the error frame for a search that the ready indexes cannot serve.
+func lackOfIndex(node *bus.Node, m *wire.Message) *wire.Message {
+	enabled := views.EnabledIndexes(node.State.Load())
+	var fields []string
+	for slot := range index.Slots {
+		if index.Has(enabled.Set, slot) {
+			fields = append(fields, index.TermField(index.NameOf(&enabled.Fields, slot)))
+		}
+	}
+
+	if search.IndexesFor((*search.Query)(m.Selection), fields) == nil {
+		return bus.ErrorFrame(m.ID, wire.NoIndex, "the cluster has no index for this search")
+	}
+
+	return bus.ErrorFrame(m.ID, wire.Backfilling, "a replica is still building an index for this search")
+}

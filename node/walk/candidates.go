@@ -1,0 +1,119 @@
+package walk
+
+import (
+	"fmt"
+	"runtime"
+	"unsafe"
+
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/search"
+)
+
+// span is the unread part of a range of an index.
+type span struct {
+	search.Range
+	index int // as in search.Access
+
+	// value is that of all the records, which are then in the order of their users' keys. It is "" if there can be
+	// several.
+	value string
+}
+
+func newSpan(r search.Range, index int) span {
+	s := span{Range: r, index: index}
+	if r == search.Only(r.From) {
+		s.value, s.From = r.From, r.From+"\x00" // a group's bare value is the key of its count
+	}
+
+	return s
+}
+
+// candidate is a user whom a record of an index proposes.
+type candidate struct {
+	shard    int // in IndexSearch.shards
+	index    int
+	value    string
+	position string // the user's key without its first byte, and so beginning with its bucket
+	rank     string // only in the walk by rank
+}
+
+func userKey(position string) []byte { return append([]byte{shard.UserPrefix}, position...) }
+
+// readSpan takes up to n records off one end of a span in the shard s.shards[at], and appends their candidates to
+// found. If it finds fewer, the span has ended or s.Err is set.
+func readSpan(s *IndexSearch, at int, from *span, backward bool, n int, found []candidate) []candidate {
+	if s.Err != nil {
+		return found
+	}
+	s.Scan, s.Slot = &s.shards[at], s.indexes.slots[from.index]
+
+	start := from.From
+	if backward {
+		start = from.To
+	}
+
+	last := ""
+	w := store.WalkIndex(s.Scan.Scan, s.Slot, start, backward, s.raw)
+	for n > 0 && store.Advance(&w) {
+		record, inIndex := store.IndexRecord(w.Key, s.Slot)
+		if backward && inIndex && string(record) == from.To { // the previous call has taken it
+			continue
+		}
+		if !inIndex || string(record) < from.From || string(record) >= from.To {
+			break
+		}
+
+		valueLen := len(from.value)
+		if valueLen == 0 {
+			valueLen = search.IndexValueLen(record)
+		}
+		if valueLen == 0 || valueLen == len(record) {
+			s.Err = fmt.Errorf("%w: a record is malformed", store.ErrIndex)
+			return found
+		}
+
+		last = string(record)
+		found = append(found, candidate{shard: at, index: from.index, value: last[:valueLen], position: last[valueLen:]})
+		if n--; len(found)%yieldAfter == 0 {
+			runtime.Gosched()
+		}
+	}
+	s.Err = w.Err
+
+	switch {
+	case n > 0:
+		from.To = from.From
+	case backward:
+		from.To = last
+	default:
+		from.From = last + "\x00"
+	}
+
+	return found
+}
+
+func isUnread(s *span) bool { return s.From < s.To }
+
+// readUser reads a candidate's user. If that fails, it sets s.Err and reports false.
+func readUser(s *IndexSearch, c *candidate) (user shard.Record, ok bool) {
+	s.Scan, s.Slot = &s.shards[c.shard], s.indexes.slots[c.index]
+	key := userKey(c.position)
+	id, isUser := shard.KeyID(key)
+
+	value, err := store.GetFrom(s.Scan.Scan, key)
+	switch {
+	case err != nil:
+	case value == nil, !isUser:
+		err = outdated(id)
+	default:
+		user, err = store.DecodeValue(unsafe.String(unsafe.SliceData(value), len(value))) // the copy is ours alone
+	}
+	user.ID, s.Err = id, err
+
+	return user, err == nil
+}
+
+func outdated(id string) error {
+	return fmt.Errorf("%w: the index record of the user %s is outdated", store.ErrIndex, id)
+}

@@ -1,0 +1,223 @@
+package walk
+
+import (
+	"bytes"
+	"errors"
+	"runtime"
+	"slices"
+
+	"tandem/node/bus"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/shard/index"
+	"tandem/shard/search"
+	"tandem/wire"
+	"tandem/wire/host"
+)
+
+// yieldAfter is like yieldEvery, in turns or records.
+const yieldAfter = 128
+
+// IndexSearch serves one search frame from the indexes of its shards (rule R109). Its caller takes each NextTurn.
+//
+// Two walks can examine the users: one by rank, along the index of the query's order, and one by key, in the stored
+// order, through the indexes of some terms. What remains to be examined is always the users above one rank and after
+// one key. So either walk continues the work of the other, and so can a scan or another replica.
+type IndexSearch struct {
+	Err  error
+	Scan *bus.ShardScan // the shard that was read last, and so the place of Err
+	Slot shard.Index    // likewise, the index
+
+	layout  shard.Layout
+	shards  []bus.ShardScan // in ascending order
+	indexes Indexes
+	query   *search.Query // its bounds close in as the search goes on
+	matcher *search.Matcher
+	task    search.Task
+	frame   *wire.Message
+
+	// raw means that the walks also see records that were wiped, which saves half their work. Such a record only
+	// proposes a user in vain. But it looks like a fault of the index, which the walks must then confirm without raw.
+	raw bool
+
+	choice choice
+	byRank rankWalk
+	byKey  keyWalk
+
+	best        []match // the first matches in the order of the response, at most task.Limit
+	size        int     // of best, in bytes
+	count       uint64
+	turns       int
+	hasAdvanced bool // a response would leave fewer users to examine
+	isPaused    bool // the response has enough users
+	isComplete  bool
+	isBroad     bool // the plans cost more than a scan
+}
+
+type match struct {
+	rank []byte // empty in the stored order
+	user shard.Record
+}
+
+// Turn is a short step of an IndexSearch. Each is taken by the function of the like name, such as Sample.
+type Turn int
+
+// The turns.
+const (
+	Finished Turn = iota
+	Sampling
+	ReadingByRank
+	ExaminingByRank
+	ReadingByKey
+	ExaminingByKey
+)
+
+// Indexes are those that a search may read.
+type Indexes struct {
+	Fields []string // as in a search.Term
+	slots  []shard.Index
+}
+
+// ReadyIndexes returns the indexes that can serve queries in all of some shards.
+func ReadyIndexes(shards []bus.ShardScan) (ready Indexes) {
+	names := &shards[0].Indexes.Fields
+	for slot := range index.Slots {
+		isReady := true
+		for i := range shards {
+			state := &shards[i].Indexes
+			isReady = isReady && index.Has(state.Ready, slot) && state.Fields[slot] == names[slot]
+		}
+		if isReady {
+			ready.slots = append(ready.slots, slot)
+			ready.Fields = append(ready.Fields, index.TermField(index.NameOf(names, slot)))
+		}
+	}
+
+	return ready
+}
+
+// NewIndexSearch begins the search of a frame. The matcher and the plans are those of its selection.
+func NewIndexSearch(l shard.Layout, m *wire.Message, shards []bus.ShardScan, indexes Indexes, matcher *search.Matcher,
+	plans search.Plans) *IndexSearch {
+	q := (*search.Query)(m.Selection)
+	s := &IndexSearch{layout: l, shards: shards, indexes: indexes, query: q, matcher: matcher, frame: m,
+		raw: !q.Count} // a count may trust a record without reading its user
+
+	// The response to a frame without a Set can report only one kind of progress.
+	after := string(m.After)
+	switch {
+	case len(m.Set) > 0:
+	case search.IsRanked(q):
+		q.Above, after = []byte(max(string(q.Above), after)), ""
+		plans.Terms = nil
+	default:
+		plans.Order.Index = search.NoIndex
+	}
+
+	s.task = search.Task{Shards: len(shards), Limit: int(m.Limit), IsPage: q.Order == "" && !q.Count}
+	var sparse index.Set
+	for i := range shards {
+		s.task.Users += int(shards[i].Users)
+		sparse |= shards[i].Indexes.Sparse
+	}
+	s.task.Users /= len(shards)
+
+	s.choice = newChoice(q.Terms, plans.Terms)
+	s.byKey = newKeyWalk(l, after)
+	s.byRank = rankWalk{access: plans.Order, earlier: int(m.Wasted) / l.Shards * len(shards)}
+	if order := plans.Order; order.Index != search.NoIndex {
+		omitsSome := index.Has(sparse, indexes.slots[order.Index]) && search.NeedsAbsent(order.Ranges)
+		s.byRank.isUsable = !omitsSome || string(q.Above) < search.FirstUnranked
+	}
+
+	return s
+}
+
+// NextTurn returns what a search must do next. It finishes at the time until, provided that it has advanced.
+func NextTurn(s *IndexSearch, until int64) Turn {
+	if s.turns++; s.turns%yieldAfter == 0 {
+		runtime.Gosched()
+	}
+	if s.raw && errors.Is(s.Err, store.ErrIndex) {
+		s.raw, s.Err = false, nil
+		s.byRank.streams, s.byRank.ahead, s.byRank.ready = nil, nil, nil
+		s.byKey.ready, s.byKey.readTo = nil, s.byKey.after
+	}
+
+	isLate := s.hasAdvanced && host.Clock() >= until
+	if s.Err != nil || isLate {
+		return Finished
+	}
+	if s.isPaused || s.isComplete || s.isBroad {
+		return Finished
+	}
+
+	// While the choice is open, its cost is a lower bound that grows with each sample. So the two take turns.
+	byRank := s.byRank.isUsable && wasteByRank(s) < search.OrderBudget(&s.task, s.choice.cost, s.byRank.matches)
+	switch {
+	case byRank && len(s.byRank.ready) > 0:
+		return ExaminingByRank
+	case byRank && len(s.byRank.ahead) < search.MaxHeld:
+		return ReadingByRank
+	case !s.choice.isSettled:
+		return Sampling
+	case s.choice.cost == search.Unusable, s.byKey.wasted > search.FilterBudget(&s.task, covered(&s.byKey)):
+		s.isBroad = true
+		return Finished
+	case len(s.byKey.ready) > 0:
+		return ExaminingByKey
+	}
+
+	return ReadingByKey
+}
+
+// keep adds the user who has just matched to the response, at a rank or else at its end. Once the response is full, it
+// lowers the query's bound, so that only an earlier user can match.
+func keep(s *IndexSearch, user *shard.Record, rank []byte) {
+	at := len(s.best)
+	for at > 0 && bytes.Compare(rank, s.best[at-1].rank) < 0 {
+		at--
+	}
+	s.best = slices.Insert(s.best, at, match{rank: bytes.Clone(rank), user: *user})
+	s.size += responseSize(user)
+
+	if len(s.best) > s.task.Limit {
+		s.size -= responseSize(&s.best[s.task.Limit].user)
+		s.best = s.best[:s.task.Limit]
+	}
+	if len(s.best) == s.task.Limit && len(rank) > 0 {
+		s.query.Below = s.best[len(s.best)-1].rank
+	}
+	s.isPaused = s.size >= wire.PageBytes
+}
+
+func responseSize(user *shard.Record) int {
+	return bus.EntryOverhead + len(user.ID) + shard.RecordText(user)
+}
+
+// Hits returns the response to a search that has finished without an error.
+func Hits(s *IndexSearch) *wire.Message {
+	m := s.frame
+	hits := &wire.Message{Kind: wire.Hits, ID: m.ID, Shard: uint64(s.shards[s.byKey.at].Shard), More: !s.isComplete,
+		Users: s.count, Rank: s.query.Above, Wasted: uint64(s.byRank.wasted + s.byKey.wasted),
+		Records: make([]wire.Record, len(s.best))}
+	for i := range s.best {
+		hits.Records[i] = wire.Record(s.best[i].user)
+	}
+	if s.isBroad {
+		hits.Code = wire.TooMany
+	}
+
+	id, _ := shard.KeyID(userKey(s.byKey.after))
+	hits.After = []byte(id)
+
+	switch {
+	case len(m.Set) > 0:
+	case s.isBroad:
+		return bus.ErrorFrame(m.ID, wire.TooMany, "the index has too many candidates")
+	case search.IsRanked(s.query):
+		hits.After = s.query.Above
+	}
+
+	return hits
+}
