@@ -176,7 +176,7 @@ func TestAQueryNamesItsSource(t *testing.T) {
 
 	for _, byGroup := range []string{"scan", "index"} {
 		for filter, want := range map[string]string{"": "shards", "group=1": byGroup, "group=1+id:*": byGroup,
-			"email=A@x+group=1": "unique", "id:*+" + username + "=ada": "unique", "email=b+OR+group=1": "scan",
+			"email=A@x+group=1": "unique", "id:*+" + username + "=ada": "unique", "email=b+OR+group=1": byGroup,
 			"id=a+OR+email=b": "unique", "NOT+email=b": "scan", "id=a+group=1": "unique"} {
 			for path, body := range map[string]string{"/api/user": `"id":"a"`, "/api/user/count": `"count":1`} {
 				got := r.Must(200, "GET", path+"?filter="+filter, "")

@@ -29,8 +29,8 @@ type lookup struct {
 	id           string // of the reservation or the user
 }
 
-// planLookups returns a plan of lookups, if each user that a job's query selects must have one of a few ids or unique
-// values. Otherwise it returns the job's plan.
+// planLookups returns a plan of lookups, if a job's query selects users by a few ids or unique values. Otherwise it
+// returns the job's plan. If the query also has other alternatives, the plan leaves those to a search.
 func planLookups(j *Job, uniques []uniqueField, views []shard.View) plan {
 	terms := j.plan.rest.Terms
 	if j.caller.NoLookup || slices.Contains(j.unsuitable, FromUnique) {
@@ -39,16 +39,19 @@ func planLookups(j *Job, uniques []uniqueField, views []shard.View) plan {
 
 	// A value that is unique per group needs a lookup for each group that it can have, so plan group by group.
 	var lookups []lookup
+	others, findsAll := slices.Clone(terms), true
 	for _, group := range groupsIn(terms) {
 		fields := identifyingFields(terms, uniques, group)
 		branches := branchesOf(terms, fields, group)
 		chosen, suffice := chooseTerms(branches)
-		if !suffice {
-			return j.plan
-		}
+		findsAll = findsAll && suffice
 
 		number, _ := strconv.ParseInt(group, 10, 64) // otherGroups has no lookup that needs it
 		for _, i := range chosen {
+			if !shard.HasOption(fields[i], shard.PerGroup) { // otherwise users of other groups may satisfy it too
+				leaveOut(others, i)
+			}
+
 			text, _ := jsontext.AppendUnquote(nil, terms[i].Value) // the parser has checked it
 			l := lookup{id: string(text)}
 			if fields[i] != "id" {
@@ -69,7 +72,25 @@ func planLookups(j *Job, uniques []uniqueField, views []shard.View) plan {
 		}
 	}
 
-	return asLookups(j.plan, lookups)
+	if findsAll {
+		return asLookups(j.plan, lookups)
+	}
+	if len(lookups) == 0 || slices.Equal(others, terms) {
+		return j.plan
+	}
+
+	p := asLookups(j.plan, lookups)
+	p.others = others
+
+	return p
+}
+
+// leaveOut makes some terms reject the user who satisfies the identifying term i.
+func leaveOut(terms []search.Term, i int) {
+	terms[i].Then = 0
+	if terms[i].Op&^search.Caseless == search.Has { // the next term never holds; see branchesOf
+		terms[i+1].Then = 0
+	}
 }
 
 // otherGroups stands for all groups that a query does not name.

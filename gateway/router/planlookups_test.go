@@ -8,6 +8,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/shard/search"
 )
 
 // anyOf returns a filter's list of n alternative values.
@@ -60,10 +61,30 @@ func TestAlternativesBecomeLookups(t *testing.T) {
 			if p.source != FromUnique {
 				t.Errorf("got the source %s, want %s", p.source, FromUnique)
 			}
-			if len(p.lookups) != c.want {
-				t.Errorf("got %d lookups, want %d", len(p.lookups), c.want)
+			if len(p.lookups) != c.want || p.others != nil {
+				t.Errorf("got %d lookups and a search for %v, want only %d lookups", len(p.lookups), p.others, c.want)
 			}
 		})
+	}
+}
+
+func TestOtherAlternativesAreLeftToASearch(t *testing.T) {
+	t.Parallel()
+	for filter, index := range map[string]string{
+		`email=a OR attributes.nick=a`:                 `"nick"`,
+		`attributes.code=a OR email=a`:                 `"code"`,
+		`id=a OR name=a`:                               "name",
+		`group=(7 OR 8) OR id=a`:                       "group",
+		`attributes.logins:a OR name=a`:                "name",
+		`attributes.logins:a OR attributes.logins.a:*`: `"logins"`,
+	} {
+		p := planFilter(t, filter, 3)
+		if len(p.lookups) != 1 {
+			t.Errorf("%s: got %d lookups, want 1", filter, len(p.lookups))
+		}
+		if p.others == nil || search.IndexesFor(&search.Query{Terms: p.others}, []string{index}) == nil {
+			t.Errorf("%s: the index on %s cannot serve the other users, %v", filter, index, p.others)
+		}
 	}
 }
 
@@ -73,15 +94,13 @@ func TestOtherFiltersGetNoLookups(t *testing.T) {
 		filter string
 		nodes  int
 	}{
-		"unique per group, without a group": {filter: `email=a OR attributes.nick=a`, nodes: 3},
+		"unique per group, without a group": {filter: `attributes.nick=a`, nodes: 3},
+		"unique in only one of the groups":  {filter: `(group=7 attributes.nick=a) OR name=a`, nodes: 3},
 		"all groups but one":                {filter: `NOT group=7 attributes.nick=a`, nodes: 3},
-		"an unverified value":               {filter: `email=a OR attributes.code=a`, nodes: 3},
 		"an unverified element":             {filter: `attributes.code:a`, nodes: 3},
-		"a field that is not unique":        {filter: `id=a OR name=a`, nodes: 3},
-		"a negated id":                      {filter: `id=a OR NOT id=b`, nodes: 3},
+		"a negated id":                      {filter: `name=a OR NOT id=b`, nodes: 3},
 		"a negated element":                 {filter: `NOT attributes.logins:a`, nodes: 3},
 		"an empty value":                    {filter: `email="" OR NOT email:*`, nodes: 3},
-		"the key of an object":              {filter: `attributes.logins:a OR attributes.logins.a:*`, nodes: 3},
 		"too many nodes":                    {filter: "email=" + anyOf(11), nodes: 21},
 		"too many lookups":                  {filter: "attributes.nick=(a OR b) group=" + anyOf(51), nodes: 3},
 	} {

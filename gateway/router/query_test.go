@@ -36,11 +36,13 @@ func TestStepsOfAQuery(t *testing.T) {
 		"email=many":                      {"lookup readList page readList", 1, 9},
 		"q=many":                          {"list page readScan", 1, 9},
 		"order_by=id":                     {"scan readScan", 1, 10},
-		"email=one&order_by=id":           {"list page readScan", 1, 1},
-		"filter=group=7":                  {"list page readList scan readScan", 2, 9}, // without its index
-		"email=one&q=one":                 {"list page readScan", 1, 1},
-		"order_by=name":                   {"list page readScan scan readScan", 2, 10},
-		`filter=name=""&order_by=updated`: {"list page readScan readScan scan readScan", 3, 10},
+		"email=one&order_by=id":           {"list page readScan", 0, 1},
+		"filter=group=7":                  {"list page readList readScan scan readScan", 2, 9}, // without its index
+		"email=one&q=one":                 {"list page readScan", 0, 1},
+		"order_by=name":                   {"list page readScan scan readScan", 1, 10},
+		`filter=name=""&order_by=updated`: {"list page readScan scan readScan", 1, 10},
+		"filter=id=ada OR email=many":     {"read Do list page readScan", 0, 10},
+		"filter=id=ada OR one":            {"read Do scan readScan", 1, 1},
 	} {
 		values, _ := url.ParseQuery(text)
 		q, _ := api.ParseListQuery(values)
