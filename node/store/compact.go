@@ -159,9 +159,12 @@ func WithIndexRecords(sample shard.Sample, indexes int, records []index.Change) 
 	sample.Users *= uint64(1 + indexes)
 
 	var buffer [maxKeySize]byte
-	for i := range records {
-		key, _ := indexKey(buffer[:], &records[i])
-		sample.Bytes += uint64(len(key) + keyTrailer)
+	for _, r := range records {
+		prefix := 1 + len(r.Value.Text)
+		if r.Index < shard.NumIndexes {
+			prefix = emailPrefixSize // that of a group is about as long
+		}
+		sample.Bytes += uint64(prefix + len(shard.AppendKey(buffer[:0], r.Bucket, r.ID)[1:]) + keyTrailer)
 	}
 
 	return sample

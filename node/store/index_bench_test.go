@@ -7,6 +7,7 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/index"
+	"tandem/shard/search"
 )
 
 // BenchmarkIndexedWrite measures what indexes add to one write on a leader: from the two users to the WAL's records.
@@ -57,7 +58,7 @@ func BenchmarkIndexedWrite(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				if needsReplaced {
-					entries[0].Replaced = index.Replaced(&c.enabled.Fields, &ada, &c.after, c.result)
+					entries[0].Replaced = replacedBy(&c.enabled.Fields, &ada, &c.after, c.result)
 				}
 				state, changes = index.Maintain(state, testLayout, entries, changes[:0])
 				part = WithIndexChanges(Part{Bytes: part.Bytes[:0]}, 1, changes)
@@ -65,4 +66,14 @@ func BenchmarkIndexedWrite(b *testing.B) {
 			b.ReportMetric(float64(len(part.Bytes)+len(entries[0].Replaced)), "stored-B/op")
 		})
 	}
+}
+
+// replacedBy returns the Replaced that a leader gives to a write.
+func replacedBy(fields *index.Fields, old, user *shard.Record, result shard.Result) string {
+	var before, after index.Values
+	for i, name := range fields {
+		before[i], after[i] = search.ValueOf(name, old), search.ValueOf(name, user)
+	}
+
+	return index.Replaced(fields, &before, &after, result)
 }

@@ -67,7 +67,7 @@ func (m *model) write(rng *rand.Rand, known Enabled) {
 			e.Before = shard.Before{Known: true, EmailHash: shard.EmailHash(old.Email), Group: old.Group}
 		}
 		if known.Fields != (Fields{}) {
-			e.Replaced = Replaced(&known.Fields, &old, new(shard.RecordOf(&e)), e.Result)
+			e.Replaced = replacedBy(&known.Fields, &old, new(shard.RecordOf(&e)), e.Result)
 		}
 	}
 
@@ -212,7 +212,7 @@ func TestAWriteStoresOnlyTheDifference(t *testing.T) {
 // update returns the entry of a write that changes only a user's attributes.
 func update(fields *Fields, before, after string) shard.Entry {
 	e := shard.Entry{Result: shard.Updated, ID: "u", Attributes: after, Before: shard.Before{Known: true}}
-	e.Replaced = Replaced(fields, &shard.Record{Attributes: before}, &shard.Record{Attributes: after}, e.Result)
+	e.Replaced = replacedBy(fields, &shard.Record{Attributes: before}, &shard.Record{Attributes: after}, e.Result)
 
 	return e
 }
@@ -247,4 +247,14 @@ func TestAnIndexKeepsItsKindUntilItIsCleared(t *testing.T) {
 			t.Errorf("%q has a record: got %v, want %v", attributes, got, want)
 		}
 	}
+}
+
+// replacedBy returns the Replaced that a leader gives to a write.
+func replacedBy(fields *Fields, old, user *shard.Record, result shard.Result) string {
+	var before, after Values
+	for i, name := range fields {
+		before[i], after[i] = search.ValueOf(name, old), search.ValueOf(name, user)
+	}
+
+	return Replaced(fields, &before, &after, result)
 }

@@ -38,6 +38,10 @@ func CheckName(name string) error { return CheckNames([]string{name}) }
 // CheckNames is like CheckName, and returns ErrTooManyFields for more than MaxFields names.
 func CheckNames(names []string) error {
 	for _, name := range names {
+		// Apart from its dots, a path is like the key of a unique field, also in its length.
+		asOneKey := shard.AttributePrefix + strings.ReplaceAll(strings.TrimPrefix(name, shard.AttributePrefix), ".", "_")
+		hasEmptyKey := strings.Contains(name+".", "..")
+
 		switch {
 		case !IsField(name), name == "name", name == "created", name == "updated":
 		case name == "id":
@@ -48,7 +52,7 @@ func CheckNames(names []string) error {
 		case !strings.HasPrefix(name, shard.AttributePrefix):
 			return fmt.Errorf("%w %q: expected email, group, name, created, updated or attributes.KEY, such as %q",
 				shard.ErrIndexName, name, shard.AttributePrefix+name)
-		case !isPath(strings.TrimPrefix(name, shard.AttributePrefix)):
+		case hasEmptyKey, shard.CheckField(asOneKey) != nil:
 			return fmt.Errorf(`%w %q: expected a key, or a path such as attributes.address.city, `+
 				`of at most 128 bytes in all, without white space or any of , + / " \`, shard.ErrIndexName, name)
 		}
@@ -58,14 +62,6 @@ func CheckNames(names []string) error {
 	}
 
 	return nil
-}
-
-// isPath reports whether a text is one or more keys with dots between them. Apart from its dots, a path is like the key
-// of a unique field, also in its length.
-func isPath(path string) bool {
-	hasEmptyKey := strings.Contains("."+path+".", "..")
-
-	return !hasEmptyKey && shard.CheckField(shard.AttributePrefix+strings.ReplaceAll(path, ".", "_")) == nil
 }
 
 // SplitList takes the field indexes out of a value of --indexes, and sorts them. shard.ParseIndexList reads the rest.
@@ -115,7 +111,7 @@ func Names(list List) (names []string) {
 // TermField returns the field of an index as a search.Term spells it.
 func TermField(name string) string {
 	if path, isAttribute := strings.CutPrefix(name, shard.AttributePrefix); isAttribute {
-		return search.Path("", strings.Split(path, ".")...)
+		return search.DottedPath(path)
 	}
 
 	return name

@@ -71,7 +71,7 @@ func TestReplacedHasOnlyTheValuesThatChange(t *testing.T) {
 	after := shard.Record{Name: "Ada", Attributes: `{"org":["b"]}`, Updated: 6}
 
 	want := `{"name":[],"attributes.org":[["a"]],"attributes.tags":[],"updated":[5]}`
-	if got := Replaced(&fields, &before, &after, shard.Updated); got != want {
+	if got := replacedBy(&fields, &before, &after, shard.Updated); got != want {
 		t.Errorf("an update: got %s, want %s", got, want)
 	}
 
@@ -83,7 +83,7 @@ func TestReplacedHasOnlyTheValuesThatChange(t *testing.T) {
 
 	// A user without a value has a record too, which a delete must remove.
 	want = `{"name":["Ada"],"attributes.org":[["a"]],"attributes.tags":[null],"updated":[5]}`
-	if got := Replaced(&fields, &before, &shard.Record{}, shard.Deleted); got != want {
+	if got := replacedBy(&fields, &before, &shard.Record{}, shard.Deleted); got != want {
 		t.Errorf("a delete: got %s, want %s", got, want)
 	}
 }

@@ -8,20 +8,23 @@ import (
 	"tandem/shard/search"
 )
 
-// Replaced returns the shard.Entry.Replaced of a write that turns the user before into after, or deletes it. It names
-// the fields whose records stay too, which shows a replica that the leader knew of their indexes (rule R108).
-func Replaced(fields *Fields, before, after *shard.Record, result shard.Result) string {
+// Values has a user's search.ValueOf for each of some Fields.
+type Values [Slots]search.FieldValue
+
+// Replaced returns the shard.Entry.Replaced of a write that changes a user's values, or deletes the user. It names the
+// fields whose records stay too, which shows a replica that the leader knew of their indexes (rule R108).
+func Replaced(fields *Fields, before, after *Values, result shard.Result) string {
 	var text strings.Builder
 	text.Grow(64)
 	separator := "{"
 
-	for _, name := range fields {
+	for i, name := range fields {
 		if name == "" {
 			continue
 		}
 
-		old := search.ValueOf(name, before).JSON
-		if result != shard.Deleted && search.ListedAlike(old, search.ValueOf(name, after).JSON) {
+		old := before[i].JSON
+		if result != shard.Deleted && search.ListedAlike(old, after[i].JSON) {
 			old = ""
 		}
 		for _, part := range [...]string{separator, `"`, name, `":[`, old, "]"} {

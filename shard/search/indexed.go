@@ -78,15 +78,23 @@ func ValueOf(name string, user *shard.Record) FieldValue {
 		}
 
 		keys := strings.Split(`"`+strings.ReplaceAll(below, ".", `":."`)+`":`, ".") // as in step.path
-		found := make([]string, 0, 8)
-		if found = appendValues(found, member, keys, false); len(found) > 0 {
-			value = found[0]
-		} else if found = appendValues(found, member, keys, true); len(found) > 0 {
-			value = "[" + strings.Join(found, ",") + "]"
+		plain := appendValues(make([]string, 0, 1), member, keys, false)
+		if len(plain) > 0 {
+			value = plain[0]
+			break
+		}
+		members := appendValues(make([]string, 0, 8), member, keys, true)
+		if len(members) > 0 {
+			value = "[" + strings.Join(members, ",") + "]"
 		}
 	}
 
 	return FieldValue{JSON: value}
+}
+
+// DottedPath is like Path, for keys that need no escapes and have dots between them, as in the name of an index.
+func DottedPath(keys string) string {
+	return `"` + strings.ReplaceAll(keys, ".", `"`+pathSeparator+`"`) + `"`
 }
 
 // IndexValues returns, distinct and in order, all that the index with a name lists a user under. It is the only source
@@ -115,7 +123,8 @@ func IndexValues(buffer []IndexValue, name string, v FieldValue, isSparse bool) 
 	}
 
 	for _, member := range members {
-		if key = appendKey(key[:0], member); key[0] != otherKey {
+		key = appendKey(key[:0], member)
+		if key[0] != otherKey {
 			text = appendRank(append(text[:0], elementMark...), key, false)
 			values = append(values, IndexValue{Text: string(text)})
 		}

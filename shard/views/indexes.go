@@ -99,9 +99,12 @@ func PendingIndexes(state *State, first shard.IndexSet) shard.IndexSet {
 // state keeps no record of drops. But a create raises both IndexRevision and the number of indexes by one, and any
 // other change raises only the revision, so the two are equal until the first such change and never again.
 func hasDroppedIndex(state *State) bool {
-	enabled := index.Enable(state.Indexes, state.IndexedFields)
+	enabled := uint64(bits.OnesCount8(uint8(state.Indexes)))
+	for _, name := range state.IndexedFields {
+		enabled += numberOf(name != "")
+	}
 
-	return state.IndexRevision != uint64(bits.OnesCount16(uint16(enabled.Set)))
+	return state.IndexRevision != enabled
 }
 
 // enableFirstIndexes makes a founder propose Service.FirstIndexes, one at a time. If a proposal is lost, a later call
