@@ -158,13 +158,10 @@ func SampleShard(db DB, s int) (sample shard.Sample, users []shard.Record, err e
 func WithIndexRecords(sample shard.Sample, indexes int, records []index.Change) shard.Sample {
 	sample.Users *= uint64(1 + indexes)
 
-	var buffer [maxKeySize]byte
+	var buffer, userBuffer [maxKeySize]byte
 	for _, r := range records {
-		prefix := 1 + len(r.Value.Text)
-		if r.Index < shard.NumIndexes {
-			prefix = emailPrefixSize // that of a group is about as long
-		}
-		sample.Bytes += uint64(prefix + len(shard.AppendKey(buffer[:0], r.Bucket, r.ID)[1:]) + keyTrailer)
+		key, _ := indexKey(buffer[:], &r, shard.AppendKey(userBuffer[:0], r.Bucket, r.ID))
+		sample.Bytes += uint64(len(key) + keyTrailer)
 	}
 
 	return sample

@@ -56,8 +56,8 @@ func UserKeyOf(record, prefix []byte) []byte {
 }
 
 // indexKey returns the key of the record that a change adds or removes, and the prefix that it shares with the other
-// records of its index value. Both reuse the memory of buffer.
-func indexKey(buffer []byte, c *index.Change) (key, prefix []byte) {
+// records of its index value. user is the key of the change's user. Both results reuse the memory of buffer.
+func indexKey(buffer []byte, c *index.Change, user []byte) (key, prefix []byte) {
 	switch c.Index {
 	case shard.EmailIndex:
 		prefix = AppendEmailPrefix(buffer[:0], uint32(c.Value.Number))
@@ -66,15 +66,15 @@ func indexKey(buffer []byte, c *index.Change) (key, prefix []byte) {
 	default:
 		prefix = append(append(buffer[:0], slotPrefix(c.Index)), c.Value.Text...)
 	}
-	key = shard.AppendKey(prefix, c.Bucket, c.ID)
 
-	return append(key[:len(prefix)], key[len(prefix)+1:]...), prefix
+	return append(prefix, user[1:]...), prefix
 }
 
 // WithIndexChanges extends p with the records that add and remove index entries, and that update the groups' counts.
 func WithIndexChanges(p Part, family uint32, changes []index.Change) Part {
-	var buffer [maxKeySize]byte
+	var buffer, userBuffer [maxKeySize]byte
 	var operand [countSize]byte
+	var user []byte
 
 	for i := range changes {
 		c := &changes[i]
@@ -83,7 +83,10 @@ func WithIndexChanges(p Part, family uint32, changes []index.Change) Part {
 			tag, delta = tagFamilyDelete, -1
 		}
 
-		key, prefix := indexKey(buffer[:], c)
+		if i == 0 || c.ID != changes[i-1].ID { // packing a UUID costs more than the rest of a record
+			user = shard.AppendKey(userBuffer[:0], c.Bucket, c.ID)
+		}
+		key, prefix := indexKey(buffer[:], c, user)
 		if c.Index == shard.GroupIndex {
 			binary.LittleEndian.PutUint64(operand[:], uint64(delta))
 			addRecord(&p, tagFamilyMerge, family, prefix, operand[:])
@@ -247,11 +250,11 @@ func NewIndexCheck(scan Scan) (IndexCheck, error) {
 
 // Expect adds records that the indexes should have.
 func Expect(c *IndexCheck, records []index.Change) {
-	var buffer [maxKeySize]byte
+	var buffer, userBuffer [maxKeySize]byte
 
 	for i := range records {
 		r := &records[i]
-		key, prefix := indexKey(buffer[:], r)
+		key, prefix := indexKey(buffer[:], r, shard.AppendKey(userBuffer[:0], r.Bucket, r.ID))
 		c.balance[r.Index] += xxhash.Sum64(key)
 		if r.Index == shard.GroupIndex {
 			c.balance[r.Index] += xxhash.Sum64(prefix)

@@ -7,7 +7,6 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/index"
-	"tandem/shard/search"
 )
 
 // BenchmarkIndexedWrite measures what indexes add to one write on a leader: from the two users to the WAL's records.
@@ -72,7 +71,7 @@ func BenchmarkIndexedWrite(b *testing.B) {
 func replacedBy(fields *index.Fields, old, user *shard.Record, result shard.Result) string {
 	var before, after index.Values
 	for i, name := range fields {
-		before[i], after[i] = search.ValueOf(name, old), search.ValueOf(name, user)
+		before[i], after[i] = index.ValueOf(name, old), index.ValueOf(name, user)
 	}
 
 	return index.Replaced(fields, &before, &after, result)

@@ -86,8 +86,8 @@ func SampledUsers(s *Sample) []shard.Record {
 // IndexRecords returns the records that some changes add.
 func IndexRecords(changes []index.Change) []SampleRecord {
 	records := make([]SampleRecord, len(changes))
-	for i := range changes {
-		records[i].Key, _ = indexKey(nil, &changes[i])
+	for i, c := range changes {
+		records[i].Key, _ = indexKey(nil, &c, shard.AppendKey(nil, c.Bucket, c.ID))
 	}
 
 	return records

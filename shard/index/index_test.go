@@ -253,7 +253,7 @@ func TestAnIndexKeepsItsKindUntilItIsCleared(t *testing.T) {
 func replacedBy(fields *Fields, old, user *shard.Record, result shard.Result) string {
 	var before, after Values
 	for i, name := range fields {
-		before[i], after[i] = search.ValueOf(name, old), search.ValueOf(name, user)
+		before[i], after[i] = ValueOf(name, old), ValueOf(name, user)
 	}
 
 	return Replaced(fields, &before, &after, result)

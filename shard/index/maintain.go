@@ -45,7 +45,7 @@ func Maintain(s State, l shard.Layout, entries []shard.Entry, out []Change) (Sta
 				old = search.IndexValues(old, name, value, isSparse)
 			}
 			if e.Result != shard.Deleted {
-				now = search.IndexValues(now, name, search.ValueOf(name, &user), isSparse)
+				now = search.IndexValues(now, name, ValueOf(name, &user), isSparse)
 			}
 
 			// Store only the difference, so that one new element of a long array costs one record.
@@ -70,7 +70,7 @@ func Derive(b *Built, l shard.Layout, users []shard.Record, out []Change) []Chan
 
 		for i := range Slots {
 			if name := NameOf(&b.Fields, i); covers(b, i, bucket) {
-				values = search.IndexValues(values, name, search.ValueOf(name, user), Has(b.Sparse, i))
+				values = search.IndexValues(values, name, ValueOf(name, user), Has(b.Sparse, i))
 				out = appendExcept(out, Change{Index: i, Bucket: bucket, ID: user.ID}, values, nil)
 			}
 		}

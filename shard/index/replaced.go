@@ -8,7 +8,7 @@ import (
 	"tandem/shard/search"
 )
 
-// Values has a user's search.ValueOf for each of some Fields.
+// Values has a user's ValueOf for each of some Fields.
 type Values [Slots]search.FieldValue
 
 // Replaced returns the shard.Entry.Replaced of a write that changes a user's values, or deletes the user. It names the

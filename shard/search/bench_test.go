@@ -13,7 +13,7 @@ const account = `{"username":"ada.lovelace","phone":"+44 20 7946 0018","verified
 	`"identities":[{"provider":"github","id":"583231"},{"provider":"google","id":"108204268033311374519"}],` +
 	`"locale":"en-GB","plan":"pro","note":"the \"first\" programmer","afterEscape":1}`
 
-// An escape before a key turns the shortcut of fromKey off, so afterEscape shows what plan would cost without it.
+// An escape before a key turns the shortcut of FromKey off, so afterEscape shows what plan would cost without it.
 func BenchmarkMatchAttribute(b *testing.B) {
 	for _, path := range []string{"username", "plan", "afterEscape", "missing", "locale", "roles", "address",
 		"address.city", "identities.provider"} {

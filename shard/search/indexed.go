@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/shard"
 	"tandem/shard/attributes"
 )
 
@@ -43,53 +42,6 @@ type FieldValue struct {
 type IndexValue struct {
 	Number int64  // in the indexes on email and group, as in FieldValue
 	Text   string // in any other index, as in the table above
-}
-
-// ValueOf returns what a user has in the field of the index with a valid name.
-//
-// The path of a nested attribute may pass through arrays. Comparisons and orders then see no value, and only operators
-// such as Has see the members at its end. To every operator that an index serves, that is like an array of them:
-//
-//	{"a":{"b":1}}                     attributes.a.b is 1
-//	{"a":[{"b":1},{"b":[2,3]},{}]}    attributes.a.b is [1,2,3]
-func ValueOf(name string, user *shard.Record) FieldValue {
-	value := "null"
-
-	switch path, isAttribute := strings.CutPrefix(name, shard.AttributePrefix); {
-	case name == "email":
-		return FieldValue{Number: int64(shard.EmailHash(user.Email))}
-	case name == "group":
-		return FieldValue{Number: user.Group}
-	case name == "name":
-		value = Quote(user.Name)
-	case name == "created" && user.Created != 0:
-		value = strconv.FormatInt(user.Created, 10)
-	case name == "updated" && user.Updated != 0:
-		value = strconv.FormatInt(user.Updated, 10)
-	case isAttribute:
-		top, below, isNested := strings.Cut(path, ".")
-		member := fromKey(user.Attributes, `"`+top+`":`) // the keys in a valid name need no escapes
-		if member == "" {
-			break
-		}
-		if !isNested {
-			value, _ = attributes.Next(member)
-			break
-		}
-
-		keys := strings.Split(`"`+strings.ReplaceAll(below, ".", `":."`)+`":`, ".") // as in step.path
-		plain := appendValues(make([]string, 0, 1), member, keys, false)
-		if len(plain) > 0 {
-			value = plain[0]
-			break
-		}
-		members := appendValues(make([]string, 0, 8), member, keys, true)
-		if len(members) > 0 {
-			value = "[" + strings.Join(members, ",") + "]"
-		}
-	}
-
-	return FieldValue{JSON: value}
 }
 
 // DottedPath is like Path, for keys that need no escapes and have dots between them, as in the name of an index.

@@ -2,6 +2,7 @@ package search
 
 import (
 	"cmp"
+	"encoding/hex"
 	"encoding/json"
 	"math/rand/v2"
 	"slices"
@@ -78,13 +79,13 @@ func TestPathsAgreeWithADecoder(t *testing.T) {
 		}
 		for _, v := range reached {
 			encoded, _ := json.Marshal(v)
-			if len(path) == 1 && strings.HasPrefix(fromKey(string(attributes), path[0]), ":{") {
+			if len(path) == 1 && strings.HasPrefix(FromKey(string(attributes), path[0]), ":{") {
 				encoded = encoded[:2]
 			}
 			want = append(want, string(encoded))
 		}
 
-		got := appendValues(nil, fromKey(string(attributes), path[0]), path[1:], members)
+		got := AppendValues(nil, FromKey(string(attributes), path[0]), path[1:], members)
 		if !slices.Equal(got, want) {
 			t.Fatalf("%s in %s, members %v: got %s, want %s", path, attributes, members, got, want)
 		}
@@ -97,6 +98,18 @@ func TestMalformedTermsAreInvalid(t *testing.T) {
 		{Field: `"a\"`, Op: Present}, {Field: `"a"` + pathSeparator, Op: Present}} {
 		if IsValid(&Query{Terms: []Term{term}}) {
 			t.Errorf("%+v is valid", term)
+		}
+	}
+}
+
+func TestTheKeysOfNumbersAreStable(t *testing.T) {
+	for number, want := range map[string]string{
+		"0":     "0201",
+		"12.5":  "02028000000000000002313235",
+		"-12.5": "02007ffffffffffffffdcecdcaff",
+	} {
+		if got := hex.EncodeToString(appendKey(nil, number)); got != want {
+			t.Errorf("%s: got %s, want %s", number, got, want)
 		}
 	}
 }

@@ -117,8 +117,8 @@ func Matches(m *Matcher, user *shard.Record) bool {
 			holds = !onlyRanks && hasValue && s.operator.test(s, m.key, "")
 
 		default: // an attribute, of whose values one must pass the test
-			member := fromKey(attributesFor(s, user), s.path[0])
-			m.values = appendValues(m.values[:0], member, s.path[1:], s.operator.members)
+			member := FromKey(attributesFor(s, user), s.path[0])
+			m.values = AppendValues(m.values[:0], member, s.path[1:], s.operator.members)
 			for _, value := range m.values {
 				if s.Op == Present {
 					holds = !isEmpty(value)

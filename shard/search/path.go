@@ -8,10 +8,10 @@ import (
 	"tandem/shard/attributes"
 )
 
-// fromKey returns attributes in normal form from the colon after a top-level key on, or "". name is the key as JSON,
+// FromKey returns attributes in normal form from the colon after a top-level key on, or "". name is the key as JSON,
 // with that colon. A scan spends much of its time here, so it jumps to the key instead of reading the members before
 // it; BenchmarkMatchAttribute shows the gain.
-func fromKey(text, name string) string {
+func FromKey(text, name string) string {
 	depth, read := 0, 0 // the number of open objects after that many bytes, which end outside a string
 	const ones = 0x0101010101010101
 	initials, colon := ones*uint64(name[1]), len(name)-2
@@ -77,9 +77,9 @@ func nesting(c byte) int {
 	return 0
 }
 
-// appendValues appends what the value that fromKey found has under a path of further names. With members, an array
+// AppendValues appends what the value that FromKey found has under a path of further names. With members, an array
 // under a key stands for its members.
-func appendValues(values []string, text string, path []string, members bool) []string {
+func AppendValues(values []string, text string, path []string, members bool) []string {
 	objects, entered := 0, 0 // the open objects on the path; those and arrays
 	for text != "" && (entered > 0 || text[0] == ':') {
 		switch before := text[0]; {

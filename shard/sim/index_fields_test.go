@@ -77,7 +77,7 @@ func (w *simWorld) drawFields(c *shard.Change) {
 	}
 }
 
-// fieldOf returns the JSON that a user has in a field. It does not use search.ValueOf, so that it does not share its
+// fieldOf returns the JSON that a user has in a field. It does not use index.ValueOf, so that it does not share its
 // bugs.
 func fieldOf(u *shard.Record, field string) string {
 	switch {

@@ -1,13 +1,13 @@
-package search
+package index
 
 import (
-	"encoding/hex"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/search"
 )
 
 func TestValueOfANestedAttribute(t *testing.T) {
@@ -51,7 +51,7 @@ func drawJSON(rng *rand.Rand, depth int) string {
 	}
 
 	for _, key := range rng.Perm(2)[:rng.IntN(3)] {
-		parts = append(parts, Quote("ab"[key:key+1])+":"+drawJSON(rng, depth-1))
+		parts = append(parts, search.Quote("ab"[key:key+1])+":"+drawJSON(rng, depth-1))
 	}
 
 	return "{" + strings.Join(parts, ",") + "}"
@@ -61,14 +61,15 @@ func drawJSON(rng *rand.Rand, depth int) string {
 // NotEqual does, since it holds for an array, but no index serves it.
 func TestANestedAttributeMatchesLikeItsIndexedValue(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	terms := []Term{{Op: Equal, Value: `1`}, {Op: Less, Value: `2`}, {Op: Has, Value: `1`},
-		{Op: HasText, Value: `"1"`}, {Op: StartsWith, Value: `"a"`}, {Op: Present}, {Op: Present, Field: "a"}}
-	matches := func(term Term, keys []string, attributes string) bool {
+	terms := []search.Term{{Op: search.Equal, Value: `1`}, {Op: search.Less, Value: `2`},
+		{Op: search.Has, Value: `1`}, {Op: search.HasText, Value: `"1"`}, {Op: search.StartsWith, Value: `"a"`},
+		{Op: search.Present}, {Op: search.Present, Field: "a"}}
+	matches := func(term search.Term, keys []string, attributes string) bool {
 		if term.Field != "" {
 			keys = append(slices.Clone(keys), term.Field)
 		}
-		term.Field, term.Then = Path("", keys...), 1
-		return Matches(NewMatcher(&Query{Terms: []Term{term}}), &shard.Record{Attributes: attributes})
+		term.Field, term.Then = search.Path("", keys...), 1
+		return search.Matches(search.NewMatcher(&search.Query{Terms: []search.Term{term}}), &shard.Record{Attributes: attributes})
 	}
 
 	for range 5000 {
@@ -86,25 +87,13 @@ func TestANestedAttributeMatchesLikeItsIndexedValue(t *testing.T) {
 
 func TestValuesThatAreListedAlikeHaveTheSameIndexValues(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
-	listed := func(value string) []IndexValue {
-		return IndexValues(nil, "attributes.v", FieldValue{JSON: value}, true)
+	listed := func(value string) []search.IndexValue {
+		return search.IndexValues(nil, "attributes.v", search.FieldValue{JSON: value}, true)
 	}
 
 	for range 5000 {
-		if a, b := drawJSON(rng, 2), drawJSON(rng, 2); ListedAlike(a, b) && !slices.Equal(listed(a), listed(b)) {
+		if a, b := drawJSON(rng, 2), drawJSON(rng, 2); search.ListedAlike(a, b) && !slices.Equal(listed(a), listed(b)) {
 			t.Fatalf("%s and %s count as alike, but have the index values %v and %v", a, b, listed(a), listed(b))
-		}
-	}
-}
-
-func TestTheKeysOfNumbersAreStable(t *testing.T) {
-	for number, want := range map[string]string{
-		"0":     "0201",
-		"12.5":  "02028000000000000002313235",
-		"-12.5": "02007ffffffffffffffdcecdcaff",
-	} {
-		if got := hex.EncodeToString(appendKey(nil, number)); got != want {
-			t.Errorf("%s: got %s, want %s", number, got, want)
 		}
 	}
 }
