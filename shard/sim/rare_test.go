@@ -43,7 +43,7 @@ var rareRuns = map[rare]run{
 	lossOnAddedNode:      {options: withRecovery, seed: 27021606354257997},
 	emptySuffixReturns:   {options: product, seed: 959266720629915940},
 	strandedWithoutViews: {options: noWitness, seed: 236},
-	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 49541437559694498},
+	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 454865404023039138},
 	requestAfterTrigger:  {options: withResize, seed: 954764924016318847},
 	corruptAsFormerGoes:  {options: lastCopy, seed: 499},
 	nearlyFullBlocker:    {options: withHealing, seed: 45037872301922440},
