@@ -95,7 +95,7 @@ func (n *indexedNode) write(user shard.Record, deletes bool) {
 			delete(n.users, user.ID)
 		}
 		e.Before = shard.Before{Known: true, EmailHash: shard.EmailHash(old.Email), Group: old.Group}
-		e.Replaced = index.Replaced(&n.indexes.Fields, &old, &user, e.Result)
+		e.Replaced = replacedBy(&n.indexes.Fields, &old, &user, e.Result)
 	}
 
 	var changes []index.Change
@@ -442,4 +442,14 @@ func TestAnOutdatedRecordIsAFault(t *testing.T) {
 	if !errors.Is(err, store.ErrIndex) {
 		t.Errorf("got the error %v, want %v", err, store.ErrIndex)
 	}
+}
+
+// replacedBy returns the Replaced that a leader gives to a write.
+func replacedBy(fields *index.Fields, old, user *shard.Record, result shard.Result) string {
+	var before, after index.Values
+	for i, name := range fields {
+		before[i], after[i] = index.ValueOf(name, old), index.ValueOf(name, user)
+	}
+
+	return index.Replaced(fields, &before, &after, result)
 }
