@@ -46,6 +46,13 @@ func TestAScanSaysWhy(t *testing.T) {
 		{"filter=created>2026-01-31 name=SECRET", "", nil, "missing_index: an index on name would"},
 		{"order_by=created desc", "", nil, "missing_index: an index on created would"},
 		{"filter=group=7", "", ErrNoIndex, "missing_index: an index on group would"},
+		{"filter=group=(7 OR 8)", "", ErrNoIndex, "missing_index: an index on group would"},
+		{"filter=group=7 OR email=SECRET", "", ErrNoIndex, "missing_index: it needs indexes on group and email, and"},
+		{"filter=attributes.a.b:SECRET", "", nil, "missing_index: an index on attributes.a.b would"},
+		{"filter=name=SECRET OR attributes.a=1", "", nil, "missing_index: indexes on name and attributes.a would"},
+		{"filter=name=SECRET OR attributes.a=1", "name", nil, "missing_index: an index on attributes.a would"},
+		{"filter=email=SECRET OR name=SECRET", "", nil, "missing_index: an index on name would serve it, if the " +
+			"cluster also has an index on email"},
 		{"filter=attributes.org=SECRET", full, nil, "index_limit: it lacks an index on attributes.org, but"},
 
 		{"filter=name=SECRET", "name", ErrBackfilling, "index_not_ready: its index is still being built"},
@@ -58,6 +65,7 @@ func TestAScanSaysWhy(t *testing.T) {
 		{"filter=NOT name=SECRET", "name", nil, noIndex},
 		{"filter=name=SECRET OR (SECRET)", "", nil, noIndex},
 		{"order_by=id", "", nil, noIndex},
+		{"order_by=email", "", nil, noIndex},
 		{"filter=id>SECRET", "", nil, noIndex},
 		{`filter=attributes."a b"=1`, "", nil, noIndex},
 		{`filter=attributes."a.b"=1`, "", nil, noIndex},
