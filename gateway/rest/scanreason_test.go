@@ -41,6 +41,16 @@ func TestAScanHasAReasonAndIsCounted(t *testing.T) {
 	}
 }
 
+func TestAUniqueFieldInAnORNeedsNoIndex(t *testing.T) {
+	t.Parallel()
+	r := newUniqueRig(t)
+
+	got := r.Must(400, "GET", "/api/user?scan=false&filter=email=a+OR+name=a", "").Header.Get(api.ScanHeader)
+	if want := "missing_index; an index on name would serve it"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestAScanIsRefusedBeforeItIsAdmitted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/4)
