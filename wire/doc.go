@@ -203,10 +203,10 @@
 //	             shards, which ascend: after then applies to the first, and shard is where the whole page begins
 //	hits         response to search. after is the last user that was examined, and empty if there was none. If more is
 //	             true, the shard may have further users, and the next search continues after that one. From
-//	             version 6, users is the number of matches if the selection asks for a count, and otherwise 0. For a search
-//	             with shards, all users up to rank have been examined, and so have all up to after in shard and those
-//	             of earlier shards. An ordered one has only the first limit matches among them. code is toomany if a
-//	             scan must do the rest. wasted is work, in scanned users, whose sum the next search repeats
+//	             version 6, users is the number of matches if the selection asks for a count, and otherwise 0. For a
+//	             search with shards, all users up to rank have been examined, and so have all up to after in shard and
+//	             those of earlier shards. An ordered one has only the first limit matches among them. code is toomany
+//	             if a scan must do the rest. wasted is work, in scanned users, whose sum the next search repeats
 //	private      the keys of the private attributes, separated by spaces; the highest revision counts. It precedes the
 //	             first response that follows a change. The users in frames are whole, so the receiver hides these keys
 //	served       response to the fetch of a node that has lost its role in the shard, if the leader serves with its

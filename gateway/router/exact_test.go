@@ -525,7 +525,7 @@ func (w *queryWorld) connect(indexedFields []string) {
 	for i := range w.store.Layout.Nodes {
 		name := "db-" + strconv.Itoa(i)
 		link := newLink(name, never, nil)
-		link.version.Store(min(wire.Most, wire.FieldIndexes+w.random.Uint64N(3))) // a third are not upgraded yet
+		link.version.Store(new(min(wire.Most, wire.FieldIndexes+w.random.Uint64N(3)))) // a third are not upgraded yet
 		set.Nodes = append(set.Nodes, Node{Name: name, Links: []*Link{link}})
 	}
 	w.router = &Router{Config: Config{Deadline: never, Try: never, SlowRequest: never, Links: 1}, Layout: w.store.Layout,
@@ -559,7 +559,7 @@ func (w *queryWorld) takeFrames() (frames []frameInFlight) {
 		for link := node.Links[0]; len(link.requests) > 0; {
 			r := <-link.requests
 			deliver := func(m *wire.Message) { r.reply <- reply{message: m, attempt: r.attempt, to: r.to} }
-			received := asReceived(w.t, r.message, link.version.Load())
+			received := asReceived(w.t, r.message, *link.version.Load())
 			frames = append(frames, frameInFlight{node: node.Name, request: received, deliver: deliver})
 		}
 	}

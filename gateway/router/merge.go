@@ -165,7 +165,7 @@ func firstRanked(matches []ranked, n int) []ranked {
 
 // matchesThrough returns how many matches, which are sorted by storedRank, are in the shards up to and including s.
 func matchesThrough(matches []ranked, s int) (n int) {
-	for n < len(matches) && shardOfRank(matches[n].rank) <= s {
+	for n < len(matches) && int(binary.BigEndian.Uint16(matches[n].rank)) <= s {
 		n++
 	}
 
@@ -201,7 +201,7 @@ func finishScan(j *Job) ([]ranked, error) {
 
 		// A response for several shards does not say where the finished ones end.
 		for _, r := range page {
-			if rest := &j.scan.shards[shardOfRank(r.rank)]; rest.done {
+			if rest := &j.scan.shards[binary.BigEndian.Uint16(r.rank)]; rest.done {
 				rest.after = r.user.ID
 			}
 		}
@@ -242,7 +242,8 @@ func setPage(j *Job, page []ranked) {
 	}
 }
 
-// storedRank returns bytes that compare like the places of users in a list without an order. The empty id comes first.
+// storedRank returns bytes that compare like the places of users in a list without an order: two for the shard, and
+// then the key. The empty id comes first.
 func storedRank(l shard.Layout, id string) []byte {
 	if id == "" {
 		return nil
@@ -251,5 +252,3 @@ func storedRank(l shard.Layout, id string) []byte {
 
 	return shard.AppendKey(binary.BigEndian.AppendUint16(nil, uint16(s)), bucket, id)
 }
-
-func shardOfRank(storedRank []byte) int { return int(binary.BigEndian.Uint16(storedRank)) }

@@ -1,6 +1,8 @@
 package router
 
 import (
+	"cmp"
+
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/shard/search"
@@ -67,7 +69,8 @@ func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFr
 		}
 
 		// After a rejection, a frame for each shard shows which of them the node cannot serve.
-		if open[node] = nil; m.Set != nil && j.excluded.split[node] == unsplit {
+		open[node] = nil
+		if m.Set != nil && j.excluded.split[node] == unsplit {
 			open[node] = m
 		}
 		sent[node]++
@@ -100,7 +103,7 @@ func protocolOf(node *Node) uint64 {
 		return 0
 	}
 
-	return node.Links[len(node.Links)-1].version.Load()
+	return *cmp.Or(node.Links[len(node.Links)-1].version.Load(), new(uint64))
 }
 
 // fitToOneShard completes the frame of a scan, or that of a search by an index for a node that takes no Set.

@@ -71,7 +71,8 @@ func ReadByKey(s *IndexSearch) {
 		}
 
 		rest.From = rest.value + w.after + "\x00"
-		if found = readSpan(s, w.at, &rest, false, w.batch, found); isUnread(&rest) && s.Err == nil {
+		found = readSpan(s, w.at, &rest, false, w.batch, found)
+		if isUnread(&rest) && s.Err == nil {
 			w.readTo = min(w.readTo, found[len(found)-1].position)
 		}
 	}

@@ -75,7 +75,8 @@ func readSpan(s *IndexSearch, at int, from *span, backward bool, n int, found []
 
 		last = string(record)
 		found = append(found, candidate{shard: at, index: from.index, value: last[:valueLen], position: last[valueLen:]})
-		if n--; len(found)%yieldAfter == 0 {
+		n--
+		if len(found)%yieldAfter == 0 {
 			runtime.Gosched()
 		}
 	}

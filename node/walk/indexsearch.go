@@ -135,12 +135,14 @@ func NewIndexSearch(l shard.Layout, m *wire.Message, shards []bus.ShardScan, ind
 
 // NextTurn returns what a search must do next. It finishes at the time until, provided that it has advanced.
 func NextTurn(s *IndexSearch, until int64) Turn {
-	if s.turns++; s.turns%yieldAfter == 0 {
+	s.turns++
+	if s.turns%yieldAfter == 0 {
 		runtime.Gosched()
 	}
 	if s.raw && errors.Is(s.Err, store.ErrIndex) {
 		s.raw, s.Err = false, nil
-		s.byRank.streams, s.byRank.ahead, s.byRank.ready = nil, nil, nil
+		s.byRank.streams = nil
+		s.byRank.ahead, s.byRank.ready = nil, nil
 		s.byKey.ready, s.byKey.readTo = nil, s.byKey.after
 	}
 

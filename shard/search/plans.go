@@ -184,8 +184,9 @@ func Cheapest(terms []Term, costs []int) (chosen []int, cost int) {
 		joins[i] = min(early, selected)
 
 		withThis := slices.Concat([]int{i}, covers[fails])
-		withLater := slices.Compact(slices.Sorted(slices.Values(slices.Concat(covers[holds], covers[fails]))))
-		for n, cover := range [...][]int{withThis, withLater, covers[joins[i]]} {
+		withLater := slices.Concat(covers[holds], covers[fails])
+		slices.Sort(withLater)
+		for n, cover := range [...][]int{withThis, slices.Compact(withLater), covers[joins[i]]} {
 			total := 0
 			for _, term := range cover {
 				total += costs[term]
