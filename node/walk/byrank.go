@@ -165,7 +165,7 @@ func ExamineByRank(s *IndexSearch) {
 	s.hasAdvanced = true
 
 	if !matches {
-		w.wasted += search.UserCost + 1
+		w.wasted += search.RankedCost
 		return
 	}
 

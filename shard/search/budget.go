@@ -4,8 +4,10 @@ import "math"
 
 // Work is counted in the users that a scan examines in the same time. Reading one record of an index is about one.
 const (
-	// UserCost is the work of reading a user by its key.
-	UserCost = 6
+	// UserCost is the work of reading a user by its key, if the keys ascend. RankedCost is that in any other order, with
+	// the merge of its record. "bench index fields" shows both, in the rows for an old tenant and for nobody.
+	UserCost   = 8
+	RankedCost = 2 * UserCost
 
 	// CheapWork is how much a query may waste before it must be admitted like a scan.
 	CheapWork = 10_000 * UserCost
@@ -35,11 +37,11 @@ type Task struct {
 func OrderBudget(t *Task, filter, matches int) int {
 	scan := t.Shards * (t.Users + shardCost)
 	byFilter := min(filter, math.MaxInt32) * t.Shards * UserCost
-	if flawless := (t.Shards + t.Limit) * UserCost; byFilter < 2*flawless {
+	if flawless := (t.Shards + t.Limit) * RankedCost; byFilter < flawless {
 		return 0
 	}
 
-	return min(max(scan/4, allowance), byFilter/t.Limit*(matches+2))
+	return min(max(scan/4, 2*allowance), byFilter/t.Limit*(matches+2))
 }
 
 // FilterBudget returns how much a walk in the stored order may have wasted when it has covered so many shards: as much
