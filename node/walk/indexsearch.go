@@ -125,7 +125,7 @@ func NewIndexSearch(l shard.Layout, m *wire.Message, shards []bus.ShardScan, ind
 	s.choice = newChoice(q.Terms, plans.Terms)
 	s.byKey = newKeyWalk(l, after)
 	s.byRank = rankWalk{access: plans.Order, earlier: int(m.Wasted) / l.Shards * len(shards)}
-	if order := plans.Order; order.Index != search.NoIndex {
+	if order := plans.Order; order.Index != search.NoIndex && !q.Count {
 		omitsSome := index.Has(sparse, indexes.slots[order.Index]) && search.NeedsAbsent(order.Ranges)
 		s.byRank.isUsable = !omitsSome || string(q.Above) < search.FirstUnranked
 	}
