@@ -94,7 +94,8 @@ func (c fieldsCommand) Run(ctx context.Context) error {
 	sets := []cluster.OwnSettings{{Bin: c.Bin, Indexes: fieldIndexes}, {Bin: c.Bin, Indexes: fieldIndexes}}
 	if c.Baseline != "" {
 		sets = append(sets, cluster.OwnSettings{Bin: c.Baseline})
-		version, _ := exec.CommandContext(ctx, proc.Binary(c.Baseline, "node"), "--version").Output() // or its start fails
+		// If this fails, so does the start of the cluster.
+		version, _ := exec.CommandContext(ctx, proc.Binary(c.Baseline, "node"), "--version").Output()
 		if strings.Contains(string(version), comparedRelease) {
 			sets[2].Indexes = fieldIndexes
 		}
@@ -311,7 +312,8 @@ func compareRoleChanges(ctx context.Context, c fieldsCommand, sites []site) ([]c
 
 	with, without := cpu[0][1:], cpu[1][1:]
 	details := fmt.Sprintf("%.0f µs with the index, %.0f µs without ", report.Median(with), report.Median(without))
-	return []check.Verdict{atMost("changing one of 30 memberships", details, maxRoleCost, ratios(with, without)...)}, nil
+	v := atMost("changing one of 30 memberships", details, maxRoleCost, ratios(with, without)...)
+	return []check.Verdict{v}, nil
 }
 
 // compareWrites compares the sites with one index, with none, and of any baseline, which come in this order.

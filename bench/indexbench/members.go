@@ -64,7 +64,8 @@ func makeMember(i, total uint64) workload.User {
 		expires = fmt.Sprint(expiry - 2*members + i)
 	}
 	u.Attributes = fmt.Sprintf(`{"tenant":%d,"org":"org_%[1]x","teams":["team_%[1]x","topic_%d"],`+
-		`"address":{"city":"city_%[1]x"},"username":"user%[3]d","serial":%[3]d,"expires":%s}`, u.Group, i%1000, i, expires)
+		`"address":{"city":"city_%[1]x"},"username":"user%[3]d","serial":%[3]d,"expires":%s}`,
+		u.Group, i%1000, i, expires)
 	return workload.AsAccount(u)
 }
 
