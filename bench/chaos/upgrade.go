@@ -43,7 +43,9 @@ func (UpgradeCommand) Help() string {
 	return `While versions are mixed, it kills old and new processes, rolls a node and the gateway back, and rebuilds a
 wiped node of each version from the other. Each round is checked as in "bench chaos". Attributes and an index
 of names must be refused until the new protocol is active. An old gateway must then fail for the users that
-have attributes, and the index must serve. If the old release has such indexes, it must serve in every round.
+have attributes, and the index must serve. If the old release has such indexes, a nested one must be refused
+instead. Indexes built before, during and after the upgrade must then find the right users before every round,
+and after the activation also at the old gateway.
 
 Requests may be late, but may fail only while the single gateway restarts or runs the old version. Only a
 --soak above ten minutes, on an idle machine, covers the automatic switch to a new protocol version.
