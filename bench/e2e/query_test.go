@@ -37,6 +37,12 @@ var (
 	queryPaths   = []string{"a", "b", "n.a", "n.b"}
 )
 
+const (
+	queryUsers     = 600
+	rareValues     = 16 // each has about five users, as an attribute and as a group
+	firstRareGroup = 100
+)
+
 func oneOf[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
 
 func sqlLiteral(v any) string {
@@ -71,7 +77,11 @@ func randomCondition(r *rand.Rand, users []client.User, q *client.Query, depth i
 		sameType = " in ('true', 'false')"
 	}
 
-	switch r.IntN(10) {
+	switch r.IntN(11) {
+	case 10: // only ":" looks into the objects of an array
+		filter = "attributes.list.a:?"
+		sql = "exists (select 1 from json_each(attributes, '$.list') where json_type(value, '$.a')" + sameType +
+			" and json_extract(value, '$.a') = " + sqlLiteral(arg) + ")"
 	case 0:
 		return "attributes." + path + ":*", members + "value != '')"
 	case 1:
@@ -122,12 +132,65 @@ func randomAlternatives(r *rand.Rand, users []client.User) string {
 	return "(" + strings.Join(alternatives, " OR ") + ")"
 }
 
+// narrowCondition is a filter that an index serves and that few users match, and the same in SQL.
+type narrowCondition struct{ filter, sql string }
+
+// narrowConditions returns a condition for each kind of index, by a value from 0 to rareValues-1.
+func narrowConditions(v int) []narrowCondition {
+	rare, _ := sqlAttribute("rare")
+	nested, _ := sqlAttribute("n.rare")
+	inList := "exists (select 1 from json_each(attributes, '$.list') where json_extract(value, '$.a') = 'r%d')"
+
+	return []narrowCondition{
+		{fmt.Sprint("attributes.rare=", v), fmt.Sprint(rare, "=", v)},
+		{fmt.Sprintf("(attributes.rare>=%d AND attributes.rare<%d)", v, v+2), fmt.Sprint(rare, " in (", v, ",", v+1, ")")},
+		{fmt.Sprint("attributes.n.rare=", v), fmt.Sprint(nested, "=", v)},
+		{fmt.Sprintf("attributes.list.a:'r%d'", v), fmt.Sprintf(inList, v)},
+		{fmt.Sprintf("email='M%d@x'", v), fmt.Sprintf("email='m%d@x'", v)},
+		{fmt.Sprint("group=", firstRareGroup+v), fmt.Sprint(`"group"=`, firstRareGroup+v)},
+	}
+}
+
+// randomUnion returns alternatives from several indexes, unique values and ids. Some users match more than one.
+func randomUnion(r *rand.Rand) (filter, sql string) {
+	var filters, statements []string
+	nick, _ := sqlAttribute("nick")
+	for range oneOf(r, 1, 2, 3, 8) {
+		id := fmt.Sprintf("'u%d'", r.IntN(queryUsers))
+		choices := append(narrowConditions(r.IntN(rareValues)), narrowCondition{"id=" + id, "id=" + id},
+			narrowCondition{"attributes.nick=" + id, nick + "=" + id})
+		choice := oneOf(r, choices...)
+		filters, statements = append(filters, choice.filter), append(statements, choice.sql)
+	}
+	return "(" + strings.Join(filters, " OR ") + ")", "(" + strings.Join(statements, " or ") + ")"
+}
+
+// narrowQueries returns queries that must not scan once the indexes exist, and the same in SQL: each narrow condition
+// by itself, in a union with each other one and with a unique value, and beside conditions with broad indexes.
+func narrowQueries() (queries []client.Query, statements []string) {
+	add := func(filter, sql string) {
+		queries = append(queries, client.Query{Filter: filter, PageSize: 3})
+		statements = append(statements, "select id from users where "+sql+" order by id")
+	}
+
+	conditions := narrowConditions(1)
+	for i, c := range conditions {
+		add(c.filter, c.sql)
+		add("attributes.nick='u1' OR "+c.filter, "id='u1' or "+c.sql)
+		add("created>2020-01-01 AND name>='' AND "+c.filter, c.sql)
+		for _, other := range conditions[:i] {
+			add(other.filter+" OR "+c.filter, other.sql+" or "+c.sql)
+		}
+	}
+	return queries, statements
+}
+
 // randomQuery returns a query and the same in SQL. Most require values that an index or a constraint can find.
 func randomQuery(r *rand.Rand, users []client.User) (q client.Query, sql string) {
 	q.Filter, sql = randomCondition(r, users, &q, r.IntN(4))
 	u := oneOf(r, users...)
 	alternatives := randomAlternatives(r, users)
-	required := oneOf(r, "", "", "", alternatives, alternatives, "email='"+u.Email+"'", fmt.Sprint("group=", u.Group), "attributes.nick='"+u.ID+"'")
+	required := oneOf(r, "", "", "", "", "", "", alternatives, alternatives, "email='"+u.Email+"'", fmt.Sprint("group=", u.Group), "attributes.nick='"+u.ID+"'")
 	if required != "" {
 		nick, _ := sqlAttribute("nick")
 		seat, _ := sqlAttribute("seat")
@@ -135,10 +198,20 @@ func randomQuery(r *rand.Rand, users []client.User) (q client.Query, sql string)
 		sql += " and " + strings.NewReplacer("group", `"group"`, "attributes.nick", nick, "attributes.seat", seat).Replace(required)
 	}
 
+	unions := 0
+	if required == "" {
+		unions = oneOf(r, 0, 1, 1, 2)
+	}
+	for range unions {
+		filter, statement := randomUnion(r)
+		q.Filter, sql = q.Filter+" AND "+filter, sql+" and "+statement
+	}
+
 	order, direction := "", oneOf(r, "", " desc")
-	switch field := oneOf(r, "", "", "id", "name", "email", "group", "created", "updated", "a", "n.b"); field {
+	switch field := oneOf(r, "", "", "id", "name", "email", "group", "created", "updated", "a", "n.b", "rare", "n.rare",
+		"list.a"); field {
 	case "":
-	case "a", "n.b":
+	case "a", "n.b", "rare", "n.rare", "list.a":
 		value, kind := sqlAttribute(field)
 		q.OrderBy = "attributes." + field + direction
 		order = fmt.Sprintf("%[1]s in ('null', 'array'), %[1]s not in ('true', 'false')%[3]s, iif(%[1]s = 'array', null, %[2]s)%[3]s, ",
@@ -147,39 +220,64 @@ func randomQuery(r *rand.Rand, users []client.User) (q client.Query, sql string)
 		q.OrderBy, order = field+direction, `"`+field+`"`+direction+", "
 	}
 	q.PageSize = oneOf(r, 90, 300, 1000)
-	if required == alternatives {
+	if required == alternatives || unions > 0 {
 		q.PageSize = oneOf(r, 1, 4, 100)
 	}
 
 	return q, "select id from users where " + sql + " order by " + order + "id"
 }
 
-func createQueryUsers(t *testing.T, r *rand.Rand, c *client.Client) (users []client.User, rows [][]any) {
+// randomUser returns a user whose attributes have every kind of value, or null, or none. seats counts those of each
+// group.
+func randomUser(r *rand.Rand, id string, seats map[int64]int) client.User {
 	object := func() map[string]any {
 		o := map[string]any{}
 		for range 2 {
 			scalar := oneOf(r, queryScalars...)
 			o[oneOf(r, "a", "b")] = oneOf[any](r, scalar, scalar, scalar, nil, []any{}, []any{scalar, oneOf(r, queryScalars...)})
 		}
+		if r.IntN(5) == 0 {
+			o["rare"] = oneOf[any](r, r.IntN(rareValues), r.IntN(rareValues), nil)
+		}
 		return o
 	}
 
-	seats := map[int64]int{}
-	for i := range 600 {
-		group := r.Int64N(4) - 1
-		seats[group]++
-		id, attributes := fmt.Sprint("u", i), object()
-		attributes["n"], attributes["nick"] = object(), id
-		attributes["seat"] = fmt.Sprint(seats[group])
-		encoded, _ := json.Marshal(attributes)
-		u, err := c.Create(t.Context(), client.User{ID: id, Name: oneOf(r, queryNames...), Group: group,
-			Email: fmt.Sprint(oneOf(r, "m", "M"), r.IntN(200), "@x"), Attributes: encoded})
-		succeed(t, err)
-		users = append(users, u)
-		rows = append(rows, []any{id, u.Name, u.Email, u.Group, u.Created.UnixMilli(), u.Updated.UnixMilli(), string(encoded)})
+	attributes := object()
+	attributes["n"] = oneOf[any](r, object(), object(), object(), nil, "no object")
+	list := []any{}
+	for range r.IntN(3) {
+		value := oneOf[any](r, oneOf(r, queryScalars...), oneOf(r, queryScalars...), nil, fmt.Sprint("r", r.IntN(rareValues)))
+		list = append(list, map[string]any{oneOf(r, "a", "a", "b"): value})
+	}
+	attributes["list"] = list
+
+	group := r.Int64N(4) - 1
+	if r.IntN(8) == 0 {
+		group = firstRareGroup + r.Int64N(rareValues)
+	}
+	seats[group]++
+	attributes["nick"], attributes["seat"] = id, fmt.Sprint(seats[group])
+
+	encoded, _ := json.Marshal(attributes)
+	return client.User{ID: id, Name: oneOf(r, queryNames...), Group: group, Attributes: encoded,
+		Email: fmt.Sprint(oneOf(r, "m", "M"), r.IntN(200), "@x")}
+}
+
+// askSQLite returns the ids that each statement selects.
+func askSQLite(t *testing.T, users []client.User, statements []string) (ids [][]string) {
+	var rows [][]any
+	for _, u := range users {
+		rows = append(rows,
+			[]any{u.ID, u.Name, u.Email, u.Group, u.Created.UnixMilli(), u.Updated.UnixMilli(), string(u.Attributes)})
 	}
 
-	return users, rows
+	input, _ := json.Marshal([]any{rows, statements})
+	oracle := exec.Command("python3", "-X", "utf8", "-c", sqliteOracle)
+	oracle.Stdin, oracle.Stderr = bytes.NewReader(input), t.Output()
+	output, err := oracle.Output()
+	succeed(t, cmp.Or(err, json.Unmarshal(output, &ids)))
+
+	return ids
 }
 
 // compareQuery checks the count and all pages of a query.
@@ -223,18 +321,27 @@ func TestQueriesAgreeWithSQLite(t *testing.T) {
 	}
 
 	r := rand.New(rand.NewPCG(3, 4))
-	users, rows := createQueryUsers(t, r, clients["direct"])
-	queries, statements := make([]client.Query, 200), make([]string, 200)
-	for i := range queries {
-		queries[i], statements[i] = randomQuery(r, users)
+	users, seats := make([]client.User, queryUsers), map[int64]int{}
+	for i := range users {
+		var err error
+		users[i], err = clients["direct"].Create(t.Context(), randomUser(r, fmt.Sprint("u", i), seats))
+		succeed(t, err)
 	}
 
-	input, _ := json.Marshal([]any{rows, statements})
-	oracle := exec.Command("python3", "-X", "utf8", "-c", sqliteOracle)
-	oracle.Stdin, oracle.Stderr = bytes.NewReader(input), t.Output()
-	output, err := oracle.Output()
-	var want [][]string
-	succeed(t, cmp.Or(err, json.Unmarshal(output, &want)))
+	queries, statements := narrowQueries()
+	narrow := len(queries)
+	for _, field := range []string{"rare", "n.rare"} { // the second page crosses into the users without a value
+		value, _ := sqlAttribute(field)
+		for _, direction := range []string{"", " desc"} {
+			queries = append(queries, client.Query{OrderBy: "attributes." + field + direction, PageSize: 40})
+			statements = append(statements, "select id from users order by "+value+direction+" nulls last, id")
+		}
+	}
+	for range 200 {
+		q, statement := randomQuery(r, users)
+		queries, statements = append(queries, q), append(statements, statement)
+	}
+	want := askSQLite(t, users, statements)
 
 	// during runs queries over both transports while something happens: at least n, and on until it has ended.
 	during := func(phase string, n int, happen func()) {
@@ -271,7 +378,28 @@ func TestQueriesAgreeWithSQLite(t *testing.T) {
 				}
 			}
 		}
+		for _, name := range []string{"rare", "n.rare", "n.b", "list.a"} {
+			c.must(200, "PUT", "/admin/indexes/attributes."+name, "")
+		}
+		// One query's source proves nothing about the next, which may ask other replicas.
+		awaitText(t, "the indexes", func() (string, error) {
+			var list api.ClusterIndexes
+			err := json.Unmarshal([]byte(c.must(200, "GET", "/admin/indexes", "").body), &list)
+			unready := slices.DeleteFunc(list.Indexes, func(i api.IndexStatus) bool { return i.State == api.IndexReady })
+			return fmt.Sprint("not ready: ", unready), err
+		}, "not ready: []")
 	})
+	for i, q := range queries[:narrow] {
+		if len(want[i]) == 0 {
+			t.Errorf("%s selects nobody", q.Filter)
+		}
+		for _, path := range []string{"/api/user", "/api/user/count"} {
+			got := c.must(200, "GET", path+"?filter="+url.QueryEscape(q.Filter), "")
+			if source := got.header.Get(api.SourceHeader); source != "index" {
+				t.Errorf("%s, %s: got the source %s", path, q.Filter, source)
+			}
+		}
+	}
 	for range 20 {
 		path := "/api/user?filter=" + url.QueryEscape(randomAlternatives(r, users))
 		if source := c.must(200, "GET", path, "").header.Get(api.SourceHeader); source != "unique" {
@@ -279,6 +407,15 @@ func TestQueriesAgreeWithSQLite(t *testing.T) {
 		}
 	}
 	during("with indexes", len(queries), func() {})
+
+	// So far the backfill has written all records. Now values appear, change, and become null or missing.
+	for i := 0; i < len(users); i += 4 {
+		_, err := clients["direct"].Replace(t.Context(), randomUser(r, users[i].ID, seats))
+		succeed(t, err)
+		users[i], err = clients["direct"].Get(t.Context(), users[i].ID)
+		succeed(t, err)
+	}
+	want = askSQLite(t, users, statements)
 	during("a kill", len(queries), func() {
 		time.Sleep(50 * time.Millisecond) // so that it hits queries in flight
 		c.kill(1)
