@@ -25,7 +25,7 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 	findings = append([]api.Finding{}, o.Expired...) // first, because they cause the others
 	majorityLost := isMajorityLost(o.Nodes)
 
-	var unserved []int
+	var unserved, slow []int
 	var complete []api.ShardOverview    // the unserved shards that are not known to lack writes
 	oneReplica := map[string][]string{} // shards with neither a backup in sync nor a witness, by leader
 	for _, s := range o.Shards {
@@ -34,6 +34,8 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 			if !slices.ContainsFunc(verdicts, func(v LossReport) bool { return v.Shard == s.Shard }) {
 				complete = append(complete, s)
 			}
+		} else if s.Slow {
+			slow = append(slow, s.Shard)
 		} else if s.Served && !s.InSync && s.Witness == "" {
 			oneReplica[s.Leader] = append(oneReplica[s.Leader], strconv.Itoa(s.Shard))
 		}
@@ -48,6 +50,10 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 		})
 		findings = append(findings, lossFindings(copies, verdicts, unserved)...)
 		findings = append(findings, unservedWitnessFindings(groupWitnessed(complete, false))...)
+	}
+	if len(slow) > 0 {
+		what := "requests wait for a slow takeover of shards " + strings.Trim(fmt.Sprint(slow), "[]")
+		findings = append(findings, degraded(what, slowTakeoverAdvice))
 	}
 
 	findings = append(findings, o.LostWrites...)

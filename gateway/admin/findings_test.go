@@ -129,6 +129,39 @@ func TestLeaderChangeIsNotAFinding(t *testing.T) {
 	}
 }
 
+// db-0 leads the shard and is dead. Its backup replica says for how long a takeover can be expected.
+func TestASlowTakeoverIsNotDown(t *testing.T) {
+	set := &router.ViewSet{Views: []shard.View{{Leader: 0, Backup: 1, InSync: true}},
+		Nodes: []router.Node{{Name: "db-0"}, {Name: "db-1"}}}
+	links := []api.NodeHealth{{}, {Up: true}}
+
+	began := time.Now()
+	var unservedSince map[int]time.Time
+	for _, c := range []struct {
+		after                 time.Duration
+		recovering, undecided bool
+		health                string
+	}{
+		{0, true, true, api.HealthOK},
+		{moveGrace, true, true, api.HealthOK},
+		{slowMove, true, false, api.HealthDegraded},
+		{8 * time.Second, true, false, api.HealthDegraded},
+		{9 * time.Second, false, false, api.HealthDown},
+	} {
+		backup := replicaStatus{Role: "backup", Stalled: true, Recovering: c.recovering}
+		reports := []nodeReport{{Err: errNotSent}, {Shards: []replicaStatus{backup}}}
+		o := api.Overview{At: began.Add(c.after), Shards: describeShards(set, links, reports)}
+		unservedSince = markMoving(&o, unservedSince)
+
+		if health, findings := diagnose(&o, CopySurvey{}, nil); health != c.health {
+			t.Errorf("after %v: got health %s with %v, want %s", c.after, health, findings, c.health)
+		}
+		if got := isUndecided(o.Shards[0]); got != c.undecided {
+			t.Errorf("after %v: got %v for whether the first overview waits", c.after, got)
+		}
+	}
+}
+
 func TestQuantileIgnoresEarlierValues(t *testing.T) {
 	m := metrics.New()
 	observed := m.Durations.WithLabelValues("get")

@@ -108,8 +108,8 @@ func runMonitor(monitor *Monitor) {
 		overview.Operations = operationRates(samples[0], samples[len(samples)-1])
 
 		// Some clients read only one overview. Delay the first one while a shard may be changing leaders, so that such
-		// clients see each shard as either served or down.
-		if latest == nil && slices.ContainsFunc(overview.Shards, func(s api.ShardOverview) bool { return s.Moving }) {
+		// clients see each shard as either served or part of a finding.
+		if latest == nil && slices.ContainsFunc(overview.Shards, isUndecided) {
 			continue
 		}
 

@@ -128,6 +128,7 @@ type replicaStatus struct {
 	Bytes, RawBytes uint64
 	Error           string
 	Stalled         bool `json:"stands"` // the replica is currently not allowed to serve its shard
+	Recovering      bool // it is Stalled, but not stuck yet; false if the node runs a release that does not report it
 	Scrubbed        time.Time
 	Differs         string
 	Epoch           uint64

@@ -189,6 +189,9 @@ type ShardOverview struct {
 	// Moving means that the shard has been unavailable only briefly, so the cause may be just a change of leader.
 	Moving bool `json:"moving,omitempty"`
 
+	Recovering bool `json:"-"` // a replica expects to serve again, given the lag that its node measures
+	Slow       bool `json:"-"` // it has been Moving for long enough to become part of Findings
+
 	Scrubbed time.Time `json:"scrubbed,omitzero"` // when the shard's two replicas were last compared
 	Differs  string    `json:"differs,omitempty"` // how the two replicas differ; "" if no difference is known
 }

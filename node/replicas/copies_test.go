@@ -6,6 +6,7 @@ import (
 
 	"tandem/node/nodetest"
 	"tandem/shard"
+	"tandem/shard/lag"
 	"tandem/shard/replica"
 )
 
@@ -38,7 +39,7 @@ func TestSingleCopyWritesAreCounted(t *testing.T) {
 		r.state.Log.Submitted += 10
 		recordReplication(node, r, &replica.Event{Learnt: &replica.NewView{View: c.view}}) // a repeated view changes nothing
 
-		if got := inspect(replicas)[0].ViewCounts.SingleCopyWrites; got != c.want {
+		if got := inspect(replicas, lag.Lag{})[0].ViewCounts.SingleCopyWrites; got != c.want {
 			t.Errorf("%s: got %d writes, want %d", c.name, got, c.want)
 		}
 	}

@@ -28,6 +28,8 @@ type Replica struct {
 	RawBytes   uint64 `json:"rawBytes"`         // Bytes before compression; only SHARDS sets the two
 	Lag        uint64 `json:"lag,omitempty"`    // on a leader: writes that its backup has not stored
 	NotServing bool   `json:"stands,omitempty"` // the replica must not serve requests now
+	// Recovering means that it has not served for less time than a takeover may need at the measured lag.
+	Recovering bool `json:"recovering,omitempty"`
 	// Error is why the replica is not serving or cannot be read, or why the shard rejects writes.
 	Error       string    `json:"error,omitempty"`
 	LegacyError string    `json:"trouble,omitempty"` // the first release's name for Error
@@ -114,6 +116,7 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 		}
 		reason := replica.NotAccepting(r, info.Now)
 		entry.NotServing = reason != ""
+		entry.Recovering = entry.NotServing && replica.IsRecovering(r, info.Now)
 		entry.Error = cmp.Or(entry.Error, reason)
 		if entry.Error == "" && r.View.Leader == node.Self {
 			entry.Error = r.Leading.BackupError
