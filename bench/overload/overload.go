@@ -27,6 +27,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/cli/dev"
+	"tandem/shard"
 )
 
 // Command measures how a cluster behaves with more load than it can serve.
@@ -123,6 +124,7 @@ func (flags Command) Run(ctx context.Context) error {
 				break
 			}
 			at.URL = t.own.URL
+			awaitFirstLeaders(ctx, t.own.Plan)
 		}
 
 		t.client = target.NewClient(at, 1, true, load.StatusTimeout, r.Began)
@@ -152,6 +154,22 @@ func (flags Command) Run(ctx context.Context) error {
 	r.Verdict = overloadVerdict(r, err)
 
 	return publishOverload(r, c.Out)
+}
+
+// awaitFirstLeaders waits until each shard of a new cluster has its first leader. The node that starts last may lose
+// its shards, and gets them back a second later, which would count as view changes under load. A timeout can be
+// ignored: those view changes then count.
+func awaitFirstLeaders(ctx context.Context, plan dev.Plan) {
+	layout := shard.Layout{Nodes: plan.Nodes, Shards: plan.Shards}
+	hasMoved := func(v cluster.View) bool { return v.Leader != plan.Names[shard.InitialView(layout, v.Shard).Leader] }
+
+	for deadline := time.Now().Add(settleWithin); ctx.Err() == nil && time.Now().Before(deadline); {
+		views, problem := cluster.AskSync(plan.Addrs[0])
+		if problem == "" && !slices.ContainsFunc(views, hasMoved) {
+			return
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
 }
 
 // overloadFiles is how many file descriptors bench and a gateway may need besides the connections of the load.
