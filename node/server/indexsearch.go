@@ -31,7 +31,8 @@ func serveIndexSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clien
 
 	shards, response := openShards(replicas, m)
 	indexes := walk.ReadyIndexes(shards)
-	if response == nil && search.IndexesFor(q, indexes.Fields) == nil {
+	mayChoose := len(m.Set) > 0 || slices.Contains(indexes.Fields, q.Index) // an earlier gateway chooses for itself
+	if response == nil && (!mayChoose || search.IndexesFor(q, indexes.Fields) == nil) {
 		response = lackOfIndex(node, m)
 	}
 	if response == nil {
