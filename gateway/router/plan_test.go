@@ -11,8 +11,8 @@ import (
 	"tandem/shard/search"
 )
 
-func planFor(q *api.ListQuery, constraints []shard.Constraint, nodes int) plan {
-	set := &ViewSet{Heard: true, Constraints: shard.Constraints{List: constraints}}
+func planFor(q *api.ListQuery, constraints []shard.Constraint, nodes int, indexes ...string) plan {
+	set := &ViewSet{Heard: true, Constraints: shard.Constraints{List: constraints}, Indexed: Indexed{Names: indexes}}
 	for node := range nodes {
 		set.Views = append(set.Views, shard.View{Leader: node})
 	}

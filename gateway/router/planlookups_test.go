@@ -21,7 +21,7 @@ func anyOf(n int) string {
 }
 
 // planFilter returns the plan for a filter, in a cluster that has a constraint of each sort.
-func planFilter(t *testing.T, filter string, nodes int) plan {
+func planFilter(t *testing.T, filter string, nodes int, indexes ...string) plan {
 	t.Helper()
 	q, bad := api.ParseListQuery(url.Values{"filter": {filter}})
 	if bad != nil {
@@ -33,7 +33,7 @@ func planFilter(t *testing.T, filter string, nodes int) plan {
 		{Field: "attributes.logins+each", State: shard.Verified},
 		{Field: "attributes.nick+per-group", State: shard.Verified},
 		{Field: "email", State: shard.Verified},
-	}, nodes)
+	}, nodes, indexes...)
 }
 
 func TestAlternativesBecomeLookups(t *testing.T) {
@@ -78,7 +78,7 @@ func TestOtherAlternativesAreLeftToASearch(t *testing.T) {
 		`attributes.logins:a OR name=a`:                "name",
 		`attributes.logins:a OR attributes.logins.a:*`: `"logins"`,
 	} {
-		p := planFilter(t, filter, 3)
+		p := planFilter(t, filter, 3, "name", "attributes.nick", "attributes.code", "attributes.logins")
 		if len(p.lookups) != 1 {
 			t.Errorf("%s: got %d lookups, want 1", filter, len(p.lookups))
 		}
@@ -97,8 +97,9 @@ func TestOtherFiltersGetNoLookups(t *testing.T) {
 		"unique per group, without a group": {filter: `attributes.nick=a`, nodes: 3},
 		"unique in only one of the groups":  {filter: `(group=7 attributes.nick=a) OR name=a`, nodes: 3},
 		"all groups but one":                {filter: `NOT group=7 attributes.nick=a`, nodes: 3},
+		"a field without an index":          {filter: `id=a OR name=a`, nodes: 3},
 		"an unverified element":             {filter: `attributes.code:a`, nodes: 3},
-		"a negated id":                      {filter: `name=a OR NOT id=b`, nodes: 3},
+		"a negated id":                      {filter: `id=a OR NOT id=b`, nodes: 3},
 		"a negated element":                 {filter: `NOT attributes.logins:a`, nodes: 3},
 		"an empty value":                    {filter: `email="" OR NOT email:*`, nodes: 3},
 		"too many nodes":                    {filter: "email=" + anyOf(11), nodes: 21},

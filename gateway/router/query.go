@@ -86,6 +86,7 @@ type Job struct {
 	// What outlasts an attempt.
 	terms        []search.Term // those of the query, or after a lookup its plan's others
 	lookedUp     []ranked      // the matches of that lookup
+	others       []search.Term // what indexes would have to serve beside lookups, for ExplainScan
 	admitted     Cost
 	unsuitable   []Source
 	triedIndexes bool // a search by indexes has failed
@@ -176,15 +177,23 @@ func Advance(router *Router, j *Job) bool {
 		uniques := appendUniqueFields(make([]uniqueField, 0, 8), currentConstraints(router, j, now))
 		need := findRequirements(j, uniques)
 		j.plan = planQuery(j, &need)
+
+		var indexed []string
+		if j.plan.step == stepScan {
+			indexed = indexedFields(router.Views.Load().Indexed)
+		}
 		if j.query.IsGeneral && j.plan.source != FromUnique && j.lookedUp == nil {
-			j.plan = planLookups(j, uniques, router.Views.Load().Views)
+			p := planLookups(j, uniques, router.Views.Load().Views)
+			j.others = p.others
+			if p.others == nil || (!j.triedIndexes && search.IndexesFor(&search.Query{Terms: p.others}, indexed) != nil) {
+				j.plan = p
+			}
 		}
 		if j.plan.source == FromScan && !fitsInFrame(&j.plan.rest) {
 			j.plan = plan{source: FromScan, refusal: ErrLargeFilter}
 		}
 		if j.plan.source == FromScan && j.plan.step == stepScan && !j.triedIndexes {
-			fields := search.IndexesFor(&j.plan.rest, indexedFields(router.Views.Load().Indexed))
-			j.plan = withIndexes(j.plan, fields, j.scan.wasted)
+			j.plan = withIndexes(j.plan, search.IndexesFor(&j.plan.rest, indexed), j.scan.wasted)
 		}
 		if j.query.ForbidsScan && j.plan.source == FromScan && j.plan.refusal == nil {
 			j.plan = plan{source: FromScan, refusal: ErrScanRefused, rest: j.plan.rest} // ExplainScan reads rest
@@ -248,6 +257,7 @@ func prepareRetry(router *Router, j *Job) bool {
 		return true // a constraint with other options may have taken over
 	case j.Err == errUnsuitable && j.plan.rest.Index != "":
 		j.triedIndexes = true
+		forgetLookups(j)
 		return true
 	case j.Err == errUnsuitable, lacksIndex && j.plan.mayFallBack:
 		j.unsuitable = append(j.unsuitable, j.plan.source)
@@ -262,6 +272,15 @@ func prepareRetry(router *Router, j *Job) bool {
 
 	hasTime := host.Clock() < j.Deadline && !host.IsClosed(j.Cancel) && !host.IsClosed(router.stopping)
 	return hasTime && (j.Err == errRetry || errors.Is(j.Err, ErrDeadline))
+}
+
+// forgetLookups restarts a job whose lookups were to be completed by indexes, because a scan must serve it. That finds
+// all alternatives at one instant, so it cannot miss a user who changes from one to another.
+func forgetLookups(j *Job) {
+	if j.lookedUp != nil {
+		j.terms, j.lookedUp = j.query.Search.Terms, nil
+		j.scan, j.Result.Total = scan{}, 0
+	}
 }
 
 // finalError returns the error of a job after its last attempt.

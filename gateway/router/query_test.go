@@ -42,7 +42,8 @@ func TestStepsOfAQuery(t *testing.T) {
 		"order_by=name":                   {"list page readScan scan readScan", 1, 10},
 		`filter=name=""&order_by=updated`: {"list page readScan scan readScan", 1, 10},
 		"filter=id=ada OR email=many":     {"read Do list page readScan", 0, 10},
-		"filter=id=ada OR one":            {"read Do scan readScan", 1, 1},
+		"filter=id=ada OR one":            {"scan readScan", 1, 1},
+		"filter=id=ada OR group=7":        {"read Do list page readScan scan readScan", 1, 10}, // without its index
 	} {
 		values, _ := url.ParseQuery(text)
 		q, _ := api.ParseListQuery(values)

@@ -22,6 +22,9 @@ func ExplainScan(router *Router, j *Job) {
 	}
 	indexed := router.Views.Load().Indexed.Names
 	q := j.plan.rest
+	if j.others != nil { // a unique field needs no index
+		q.Terms = j.others
+	}
 
 	// After an index has proved too broad, only one that does not exist yet can help. Nodes do not announce those on
 	// email and group, so either may exist.
@@ -100,8 +103,8 @@ func scanReason(q *search.Query, failure error, needs *neededIndexes) api.ScanRe
 	switch {
 	case errors.Is(failure, errUnranked):
 		code = api.ScanMissingValues
-		detail = fmt.Sprintf("the list has reached the users without a value in %s; to leave them out, add the "+
-			"condition %[1]s:*", indexName(q.Order))
+		detail = fmt.Sprintf("the list has reached the users without a value in %s, or with an array or object there; "+
+			"the condition %[1]s:* leaves out those who lack it", indexName(q.Order))
 
 	case errors.Is(failure, ErrTooMany) && canCreate:
 		code, detail = api.ScanTooBroad, tooBroad+"; "+indexesOn(needs.missing)+" may help"
@@ -135,7 +138,8 @@ func scanReason(q *search.Query, failure error, needs *neededIndexes) api.ScanRe
 			"write the condition as a filter"
 	default:
 		code = api.ScanNotIndexable
-		detail = "no index can serve it; for example, none serves words, !=, NOT, ends_with or a field that ignores case"
+		detail = "no index can serve it; none serves words, !=, NOT, ends_with, a field that ignores case, a range or " +
+			"an order of id, email or group, or a key with a space or a dot"
 	}
 
 	return api.ScanReason{Code: code, Detail: detail}
