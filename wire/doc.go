@@ -129,7 +129,7 @@
 //	36    countby      -    gw → replica       shards fields email group
 //	37    listby       -    gw → replica       shard offset after limit fields email group
 //	38    matches      crc  replica → gw       counts records
-//	39    search       -    gw → replica     shard after limit fields email group query selection index shards wasted
+//	39    search       -  gw → replica  shard after limit fields email group query selection index shards wasted more
 //	40    hits         crc  replica → gw       shard more after records users code rank wasted
 //	41    private      crc  node → dialer      revision text
 //	42    copyend      -    witness → leader   shard epoch lsn lastepoch
@@ -200,7 +200,8 @@
 //	search       scans one shard in list order, for at most limit users that match query and, as fields says, the email
 //	             and the group. It needs no index. The replica stops after about 20 ms or 512 KiB. With index, it
 //	             examines only the users whom indexes propose. From version 10, such a search can be for all of
-//	             shards, which ascend: after then applies to the first, and shard is where the whole page begins
+//	             shards, which ascend: after then applies to the first, and shard is where the whole page begins.
+//	             With more, a scan is unwelcome, so the indexes may waste more than it would cost
 //	hits         response to search. after is the last user that was examined, and empty if there was none. If more is
 //	             true, the shard may have further users, and the next search continues after that one. From
 //	             version 6, users is the number of matches if the selection asks for a count, and otherwise 0. For a

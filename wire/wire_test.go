@@ -100,7 +100,8 @@ func samples() []*Message {
 			Query: &Query{Text: "love", CreatedAfter: 1, CreatedBefore: 2, UpdatedAfter: 3,
 				Attributes: []struct{ Key, Text string }{{"role", "admin"}}},
 			Selection: &Selection{Terms: []Term{{Field: "group", Op: 2, Value: "7", Then: 1}}, Order: "name",
-				Descending: true, Above: []byte("a"), Below: []byte("b"), Index: "name"}, Set: []uint64{2, 5}, Wasted: 9},
+				Descending: true, Above: []byte("a"), Below: []byte("b"), Index: "name"}, Set: []uint64{2, 5}, Wasted: 9,
+			More: true},
 		{Kind: Hits, ID: 12, Shard: 2, More: true, After: []byte("m"), Records: []Record{r}, Code: TooMany,
 			Rank: []byte("r"), Wasted: 10},
 		{Kind: Private, Revision: 31, Text: "password totp"},
@@ -140,6 +141,7 @@ func sentBy(version uint64, m Message) *Message {
 	}
 	if version < SharedSearches && (m.Kind == Search || m.Kind == Hits) {
 		m.Set, m.Code, m.Rank, m.Wasted = nil, 0, nil, 0
+		m.More = m.More && m.Kind == Hits
 	}
 	if version < Selections {
 		m.Selection = nil

@@ -64,6 +64,7 @@ func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFr
 		if own.Index != "" && protocolOf(&set.Nodes[node]) >= wire.SharedSearches {
 			m.Set, m.Limit = []uint64{m.Shard}, uint64(room)
 			m.Shard, m.Wasted = uint64(firstUnfinished(progress)), progress.wasted
+			m.More = j.query.ForbidsScan
 		} else {
 			fitToOneShard(j, m, room)
 		}

@@ -121,10 +121,14 @@ func NewIndexSearch(l shard.Layout, m *wire.Message, shards []bus.ShardScan, ind
 		sparse |= shards[i].Indexes.Sparse
 	}
 	s.task.Users /= len(shards)
+	earlier := int(m.Wasted) / l.Shards * len(shards)
+	if m.More {
+		s.task.Spare = search.CheapWork/l.Shards*len(shards) - earlier
+	}
 
 	s.choice = newChoice(q.Terms, plans.Terms)
 	s.byKey = newKeyWalk(l, after)
-	s.byRank = rankWalk{access: plans.Order, earlier: int(m.Wasted) / l.Shards * len(shards)}
+	s.byRank = rankWalk{access: plans.Order, earlier: earlier}
 	if order := plans.Order; order.Index != search.NoIndex && !q.Count {
 		omitsSome := index.Has(sparse, indexes.slots[order.Index]) && search.NeedsAbsent(order.Ranges)
 		s.byRank.isUsable = !omitsSome || string(q.Above) < search.FirstUnranked

@@ -35,6 +35,7 @@ type indexedNode struct {
 	users   map[string]shard.Record
 	turns   map[Turn]int
 	hasty   bool // each frame ends as early as it may
+	noScan  bool
 }
 
 // newIndexedNode returns a node with indexes on email, group and some fields. Those of attributes are sparse.
@@ -144,7 +145,7 @@ type found struct {
 func (n *indexedNode) search(q search.Query, limit int) (f found) {
 	_, ranks := n.scan(search.Query{Order: q.Order, Descending: q.Descending})
 	byRank := func(a, b string) int { return bytes.Compare(ranks[a], ranks[b]) }
-	m := wire.Message{Shard: 1, Set: []uint64{2, 3, 7}, Limit: uint64(limit), Selection: (*wire.Selection)(&q)}
+	m := wire.Message{Shard: 1, Set: []uint64{2, 3, 7}, Limit: uint64(limit), Selection: (*wire.Selection)(&q), More: n.noScan}
 
 	for more := true; more && (q.Order != "" || len(f.ids) < limit); {
 		hits, err := n.respond(m)
@@ -426,6 +427,27 @@ func TestTheCheapestPlanServes(t *testing.T) {
 			t.Errorf("%s: read %d users, want at most %d", name, reads, c.reads)
 		case !got.isBroad && c.query.Count && reads > c.reads+10*len(numbers): // a turn can count a whole batch unread
 			t.Errorf("%s: took %d turns, want about %d", name, reads, c.reads)
+		}
+	}
+}
+
+func TestFewUsersAreNeverTooBroadForWhoRefusesScans(t *testing.T) {
+	n := newIndexedNode(t, "attributes.org", "created")
+	for i, id := range someIDs(300) {
+		n.write(shard.Record{ID: id, Created: int64(1 + i), Attributes: fmt.Sprintf(`{"org":%d}`, i%2)}, false)
+	}
+	half := search.Term{Field: `"org"`, Op: search.Equal, Value: "1", Then: 1}
+	nobody := search.Term{Field: "name", Op: search.Equal, Value: `"x"`, Then: 1}
+
+	for _, q := range []search.Query{
+		{Terms: []search.Term{half, nobody}, Order: "created"},
+		{Terms: []search.Term{half, nobody}, Count: true},
+		{Terms: []search.Term{search.Bound("created", search.Greater, 0)}},
+	} {
+		for _, n.noScan = range []bool{false, true} {
+			if got := n.search(q, 200); got.isBroad == n.noScan {
+				t.Errorf("%+v, noScan = %v: got isBroad = %v", q, n.noScan, got.isBroad)
+			}
 		}
 	}
 }

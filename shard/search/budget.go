@@ -27,6 +27,10 @@ type Task struct {
 	Users  int  // in each of them, on average
 	Limit  int  // the most matches that are wanted
 	IsPage bool // it ends with that many in the stored order, whereas a count or an order needs all matches
+
+	// Spare is work that a plan may waste although a scan is cheaper. A caller who refuses scans would rather pay that
+	// than get an error, which among few users would come soon.
+	Spare int
 }
 
 // OrderBudget returns how much the walk along the index of the query's order may waste. It has found so many matches.
@@ -37,17 +41,22 @@ type Task struct {
 func OrderBudget(t *Task, filter, matches int) int {
 	scan := t.Shards * (t.Users + shardCost)
 	byFilter := min(filter, math.MaxInt32) * t.Shards * UserCost
-	if flawless := (t.Shards + t.Limit) * RankedCost; byFilter < flawless {
+	most := max(scan/4, 2*allowance, t.Spare)
+
+	switch flawless := (t.Shards + t.Limit) * RankedCost; {
+	case byFilter > max(scan+allowance, t.Spare): // the other plan would be given up
+		return most
+	case byFilter < flawless:
 		return 0
 	}
 
-	return min(max(scan/4, 2*allowance), byFilter/t.Limit*(matches+2))
+	return min(most, byFilter/t.Limit*(matches+2))
 }
 
 // FilterBudget returns how much a walk in the stored order may have wasted when it has covered so many shards: as much
 // as a scan of them. The users are in hash order, so a plan that is worse than a scan shows that from the start.
 func FilterBudget(t *Task, covered float64) int {
-	return allowance + int(covered*float64(t.Users+shardCost))
+	return max(allowance, t.Spare) + int(covered*float64(t.Users+shardCost))
 }
 
 // MaxUnsorted returns how many records of a range of several values are worth reading in one shard. They are not in
@@ -60,7 +69,7 @@ func MaxUnsorted(t *Task) int {
 		worthwhile = min(worthwhile, int(math.Sqrt(float64(t.Limit*t.Users))))
 	}
 
-	return min(max(worthwhile, allowance/UserCost), MaxHeld)
+	return min(max(worthwhile, allowance/UserCost, t.Spare/t.Shards/UserCost), MaxHeld)
 }
 
 // Quota returns how many matches of a page are to be expected in some share of all users, plus two standard deviations.
