@@ -117,7 +117,8 @@ func (c fieldsCommand) Run(ctx context.Context) error {
 	if err = setIndexes(ctx, all, fieldIndexes+","+nestedIndex); err != nil {
 		fmt.Println("going on without a nested index:", err)
 	}
-	err = cmp.Or(fillTo(ctx, c, all, c.Records), fillTo(ctx, c, other, c.Records/10), rig.Sleep(ctx, c.Rest))
+	err = cmp.Or(fillTo(ctx, c, all, c.Records), fillTo(ctx, c, other, c.Records/10), compact(ctx, sites[:2]),
+		rig.Sleep(ctx, c.Rest), fillCaches(sites[:2]))
 	if err != nil {
 		return err
 	}
@@ -130,7 +131,7 @@ func (c fieldsCommand) Run(ctx context.Context) error {
 		err = fillTo(ctx, c, &sites[i], c.Records)
 	}
 	if err == nil {
-		err = cmp.Or(compact(ctx, sites), rig.Sleep(ctx, c.Rest))
+		err = cmp.Or(compact(ctx, sites), rig.Sleep(ctx, c.Rest), fillCaches(sites))
 	}
 	if err != nil {
 		return announceIfWrong(err)
@@ -245,6 +246,16 @@ func compact(ctx context.Context, sites []site) error {
 		}
 		if slices.ContainsFunc(result.Nodes, func(node api.NodePurge) bool { return node.State != shard.PurgeDone }) {
 			pending = append(pending, s)
+		}
+	}
+	return nil
+}
+
+// fillCaches scans all users. A round is too short for that, and would measure the first reads of files instead.
+func fillCaches(sites []site) error {
+	for _, s := range sites {
+		if _, _, err := httpapi.ReadUsers(s.gateway, url.Values{"filter": {"attributes.nobody=1"}}); err != nil {
+			return err
 		}
 	}
 	return nil
