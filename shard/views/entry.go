@@ -57,7 +57,7 @@ const (
 	// EntryCheckpoint records a Checkpoint. Its numbers are the member id, its process's nonce, and the number.
 	EntryCheckpoint
 
-	// EntryFieldIndex enables or disables a field index; see FieldIndexEntry.
+	// EntryFieldIndex enables or disables a field index; see IndexEntry.
 	EntryFieldIndex
 )
 
