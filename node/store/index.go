@@ -27,9 +27,6 @@ const (
 // slotPrefix returns the first byte of the records of the index in a slot.
 func slotPrefix(i shard.Index) byte { return emailPrefix + 2*byte(i) }
 
-// emailPrefixSize is the length of the prefix that the records of one email share.
-const emailPrefixSize = 1 + 4
-
 // MetaIndexes is the key of a shard's index.Built. The value is the progress of the email and group indexes, as
 // varints. If there are field indexes, each further slot follows with its progress and its name, which has a length
 // prefix. If any index is sparse, their index.Set ends the value, as an unsigned varint. The key is absent if the shard

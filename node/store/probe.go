@@ -3,7 +3,7 @@ package store
 // #cgo LDFLAGS: -lrocksdb
 // #include <rocksdb/c.h>
 //
-// // The prefix extractor is in C because RocksDB calls it for every key. See emailPrefix and emailPrefixSize.
+// // The prefix extractor is in C because RocksDB calls it for every key. See AppendEmailPrefix.
 // static void destroy(void *state) {}
 // static char *prefix(void *state, const char *key, size_t n, size_t *size) { *size = 5; return (char *)key; }
 // static unsigned char in_domain(void *state, const char *key, size_t n) { return n >= 5 && key[0] == 'w'; }
