@@ -19,10 +19,12 @@ func TestCommandPageExample(t *testing.T) {
 
 	run := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", asInDev+example)
 	run.Env = append(os.Environ(), "PATH="+binaries+":"+os.Getenv("PATH"), "TANDEM_GATEWAY=http://"+c.plan.HTTP)
-	output, err := run.CombinedOutput()
+	var messages strings.Builder
+	run.Stderr = &messages
+	output, err := run.Output()
 	const want = "alan  Alan Turing  admin\n1\n"
 	updated, listed, _ := strings.Cut(string(output), "ROLE\n")
 	if err != nil || !containsAll(updated, []string{" 8 ", `{"role":"admin"}`}) || listed != want {
-		t.Errorf("got %v, want the updated user, listed and counted:\n%s", err, output)
+		t.Errorf("got %v, want the updated user, listed and counted:\n%s%s", err, output, &messages)
 	}
 }

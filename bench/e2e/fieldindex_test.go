@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -46,8 +47,14 @@ func TestCursorsSurviveAnIndex(t *testing.T) {
 	}
 	c.must(200, "POST", "/api/user/batch", lines.String(), "Content-Type", api.NDJSON)
 
+	hasValue := func(id string) bool {
+		i, _ := strconv.Atoi(id[1:])
+		return i%3 != 2
+	}
+
 	queries := []string{"order_by=attributes.org", "order_by=attributes.org+desc&filter=group=1", "attributes.org=a+b",
-		"filter=" + url.QueryEscape("attributes.org:3"), "filter=" + url.QueryEscape("attributes.org>1") + "&order_by=id"}
+		"filter=" + url.QueryEscape("attributes.org:3"), "filter=" + url.QueryEscape("attributes.org>1") + "&order_by=id",
+		"filter=attributes.org:*&order_by=attributes.org"}
 	want, got := make([][]string, len(queries)), make([][]string, len(queries))
 	next := make([]string, len(queries))
 	for i, query := range queries {
@@ -66,8 +73,15 @@ func TestCursorsSurviveAnIndex(t *testing.T) {
 		for i := range queries {
 			for pages := 0; next[i] != "" && (pages < 2 || phase == 3); pages++ {
 				ids, source, following := c.sourcedPage(next[i])
-				if source != step.source {
-					t.Errorf("phase %d, %s: got the source %s, want %s", phase, next[i], source, step.source)
+
+				// The index omits the users who lack the attribute. The first two queries could select such users, so they scan
+				// once they come to those without a value to order by. A page also looks at the user after it.
+				wantSource := step.source
+				if end := len(got[i]) + len(ids); i < 2 && (end >= len(want[i]) || !hasValue(want[i][end])) {
+					wantSource = "scan"
+				}
+				if source != wantSource {
+					t.Errorf("phase %d, %s: got the source %s, want %s", phase, next[i], source, wantSource)
 				}
 				got[i], next[i] = append(got[i], ids...), following
 			}
