@@ -14,8 +14,8 @@ import (
 
 // ExplainScan sets Result.Scan of a finished job that has scanned, or has refused to.
 //
-// The reason depends on the indexes of no other fields than the query's, and names only those. So whoever may run the
-// query may see it, also if an attribute is private.
+// The reason names only the query's own fields, and depends only on their indexes. So any caller that may run the query
+// may see it, even if an attribute is private.
 func ExplainScan(router *Router, j *Job) {
 	if j.plan.source != FromScan || j.plan.refusal == ErrLargeFilter {
 		return
