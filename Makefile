@@ -147,7 +147,7 @@ bin/peers/syncdelay: bench/fault/syncdelay/syncdelay.c | deps
 
 verify compare: $(if $(SYNC_DELAY),bin/peers/syncdelay)
 
-verify: build ## check the six requirements on local clusters, in about five minutes; ONLY=crud, latency, outage, nodes, space or code, SYNC_DELAY=time added to each durable write, such as 2ms
+verify: build ## check the six promises of the README on local clusters, in about five minutes; ONLY=crud, latency, outage, nodes, space or code, SYNC_DELAY=time added to each durable write, such as 2ms
 	@VERIFY_OUT="$(RESULTS)/verify" exec $(if $(SYNC_DELAY),bin/peers/syncdelay '$(SYNC_DELAY)') bench/verify.sh $(ONLY)
 
 # make prints bench's exit code as "Error n": 2 latency budget missed, 3 wrong responses, 4 machine too busy for a verdict.

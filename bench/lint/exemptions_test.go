@@ -107,8 +107,8 @@ func TestPagesNameTheExemptions(t *testing.T) {
 	parts := exemptions()
 	last := len(parts) - 1
 	want := "restarts at each package boundary in " + strings.Join(parts[:last], ", ") + " and " + parts[last] + "."
-	if !strings.Contains(strings.Join(strings.Fields(tree["README.md"]), " "), want) {
-		t.Errorf("README.md does not say %q", want)
+	if !strings.Contains(strings.Join(strings.Fields(tree["ARCHITECTURE.md"]), " "), want) {
+		t.Errorf("ARCHITECTURE.md does not say %q", want)
 	}
 
 	_, section, _ := strings.Cut(tree["ARCHITECTURE.md"], "### C and C++\n")

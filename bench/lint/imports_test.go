@@ -16,7 +16,7 @@ type row struct {
 
 	// Either exempts the package from counting depth across packages; see checkExemptions.
 	tool       bool   // only command-line tools and tests use it; always true under bench/
-	perPackage string // the README's name for other such code
+	perPackage string // ARCHITECTURE.md's name for other such code
 
 	imports   []string // permitted packages of this module; "wire/..." means wire and everything below it
 	libraries []string // permitted entries of restrictedLibraries
