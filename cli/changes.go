@@ -12,6 +12,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
+	"tandem/internal/shell"
 	"tandem/wire/proc"
 )
 
@@ -63,7 +64,7 @@ func (flags changesFlags) Run(std command.Streams) error {
 
 	marks, printed, err := printFeed(ctx, gateway, flags, std)
 	if token := lastToken(marks, printed-command.LostBytes(std.Out.To)); token != "" {
-		fmt.Fprintf(std.Log, "%s: continue with --since %s\n", proc.Program(), token)
+		fmt.Fprintf(std.Log, "%s: continue with --since %s\n", proc.Program(), shell.Word(token))
 	}
 
 	_, hasCode := errors.AsType[command.ExitError](err)

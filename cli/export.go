@@ -19,6 +19,7 @@ import (
 	"tandem/cli/userfile"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/shell"
 	"tandem/wire/proc"
 )
 
@@ -139,7 +140,7 @@ func (flags exportFlags) Run(std command.Streams) error {
 	fmt.Fprintln(std.Log, proc.Program()+": export incomplete:", printable(err.Error()))
 	if canResume(at, form, part != nil, err) {
 		after := fmt.Sprintf(checkpointFormat, at.users, at.bytes, at.crc^settingsSum, at.cursor)
-		fmt.Fprintf(std.Log, "resume with --after '%s'\n", after)
+		fmt.Fprintf(std.Log, "resume with --after %s\n", shell.Quote(after))
 		summary.Resume = []string{"--after", after}
 	} else if part != nil {
 		_ = os.Remove(part.Name()) // the next export would replace it

@@ -106,11 +106,21 @@ func TestMergeTurnsNoValueIntoAText(t *testing.T) {
 	const flags = "--on-conflict=merge --attributes"
 
 	r.expectImport("id,admin,attributes.use.n,tags\na,false,2,y\n", flags, "1 rejected",
-		`--type "admin=boolean" --type "use.n=number" --type "tags=json"`)
+		"--type admin=boolean --type use.n=number --type tags=json")
 	r.expectImport("id,admin,tags,gone\na,false,,now\n", flags+" --type=admin=boolean", "1 changed")
 	r.expectUser("a", `{"admin":false,"use":{"n":1},"tags":["x"],"gone":"now"}`)
 
 	r.expectImport(`{"id":"a","admin":"no"}`, flags, "1 changed") // JSON states its types
+}
+
+func TestAdviceForAMergeRunsNoTitle(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+	r.store.Put(wire.Record{ID: "a", Attributes: `{"$2a$x":1,"$(touch x)":true}`})
+
+	// The first title is hidden, because it looks like a hash.
+	r.expectImport("id,$2a$x,$(touch x)\na,2,false\n", "--on-conflict=merge --attributes",
+		"texts; add --type '(hidden)' --type '$(touch x)=boolean'")
 }
 
 func TestMergeTurnsNoValueIntoAnObject(t *testing.T) {

@@ -148,6 +148,8 @@ func checkFilters(b browser) {
 	b.find("777")
 	b.says("commands", `--filter='id="777"' --dry-run`)
 	b.shows("#searched:not(:empty)", false)
+	b.find(`NOT name="CORP\\tom"`)
+	b.says("commands", `--filter='NOT name="CORP'\\''\\'tom"'`)
 	b.find(`name="Mei O'Roth"`)
 	b.says("commands", `--filter='name="Mei O'\''Roth"'`)
 	b.run(chromedp.Click("#bulk"))

@@ -13,6 +13,7 @@ import (
 
 	"tandem/bench/inspect/frametext"
 	"tandem/cli/dev"
+	"tandem/internal/shell"
 	"tandem/wire"
 )
 
@@ -121,8 +122,8 @@ func interpret(s session, line string, id uint64) (frame []byte, output string) 
 	case words[0] == "help":
 		return nil, frametext.ListFields(table, strings.Join(words[1:], " "))
 	case words[0] == "WATCH":
-		return nil, fmt.Sprintf("WATCH streams until its connection is closed; run: printf '%s\\n' | nc -N %s\n",
-			line, strings.Replace(s.Address, ":", " ", 1))
+		return nil, fmt.Sprintf("WATCH streams until its connection is closed; run: printf '%%s\\n' %s | nc -N %s\n",
+			shell.Word(line), strings.Replace(s.Address, ":", " ", 1))
 	case line[0] >= 'A' && line[0] <= 'Z':
 		response, err := dev.Query(s.Address, line)
 		if err != nil {

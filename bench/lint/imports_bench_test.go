@@ -10,8 +10,9 @@ var benchRows = map[string]row{
 	"bench/cluster": {imports: []string{"shard", "wire", "wire/host", "wire/proc", "wire/textapi", "node/wal", "cli/dev",
 		"internal/shell"}},
 	"bench/httpload": {imports: []string{"bench/internal/httpresponse"}},
-	"bench/inspect":  {imports: []string{"wire/...", "shard", "cli/dev", "bench/cluster", "bench/inspect/frametext"}},
-	"bench/lint":     {},
+	"bench/inspect": {imports: []string{"wire/...", "shard", "cli/dev", "bench/cluster", "bench/inspect/frametext",
+		"internal/shell"}},
+	"bench/lint": {},
 
 	"bench/peers":         {imports: []string{"bench/peers/..."}},
 	"bench/peers/system":  {imports: []string{"bench/peers/loop", "bench/peers/httpresponse"}},

@@ -11,6 +11,7 @@ import (
 
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
+	"tandem/internal/shell"
 	"tandem/shard"
 )
 
@@ -192,5 +193,5 @@ func linesFlag(lines map[int]int64) string {
 		pairs = append(pairs, fmt.Sprintf("%d=%d", s, lines[s]))
 	}
 
-	return "--lines " + strings.Join(pairs, ",")
+	return "--lines " + shell.Word(strings.Join(pairs, ","))
 }

@@ -16,6 +16,7 @@ import (
 
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
+	"tandem/internal/shell"
 	"tandem/shard"
 )
 
@@ -170,7 +171,7 @@ func Selector(plan Plan) string {
 	}
 	pin = pin[:crc32.Size+len(bytes.TrimRight(pin[crc32.Size:], "\x00"))]
 
-	return flags + " --pin " + base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(pin)
+	return flags + " --pin " + shell.Word(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(pin))
 }
 
 // pinned returns the plan with the range and the time that it had when Selector made a pin.

@@ -57,11 +57,12 @@ func welcome(p Plan, detached bool, restart time.Duration) string {
 	}
 	fmt.Fprintf(&b, "Data, logs and pid files: %s\n\n", p.Dir)
 
+	gateway := shell.Word("http://" + p.HTTP) // zsh takes the brackets of an IPv6 address for a pattern
 	fmt.Fprintf(&b, "Try:\n")
-	fmt.Fprintf(&b, "  curl -i http://%s/api/user/ -H 'Content-Type: application/json' \\\n", p.HTTP)
+	fmt.Fprintf(&b, "  curl -i %s/api/user/ -H 'Content-Type: application/json' \\\n", gateway)
 	fmt.Fprintf(&b, "    -d '{\"id\":\"13AE742\",\"name\":\"Ada Lovelace\",\"email\":\"ada@example.org\",\"group\":1}'\n")
-	fmt.Fprintf(&b, "  curl -i http://%s/api/user/13AE742\n", p.HTTP)
-	fmt.Fprintf(&b, "  export TANDEM_GATEWAY=http://%s   # for %s\n", p.HTTP, clients)
+	fmt.Fprintf(&b, "  curl -i %s/api/user/13AE742\n", gateway)
+	fmt.Fprintf(&b, "  export TANDEM_GATEWAY=%s   # for %s\n", gateway, clients)
 	fmt.Fprintf(&b, "  %s user list\n", tandem)
 	fmt.Fprintf(&b, "  %s status\n", tandem)
 	fmt.Fprintf(&b, "  printf 'STATUS\\n' | nc -N 127.0.0.1 %d\n\n", p.Port)

@@ -128,7 +128,7 @@ func noteTypes(r reading, c columnTypes) {
 		}
 
 		best := guesses[0]
-		flags = append(flags, fmt.Sprintf("--type %.200s", shell.Word(title+"="+best.kind)))
+		flags = append(flags, "--type "+shell.Word(title+"="+best.kind))
 		isOpen := len(guesses) > 1 && guesses[1].flag == best.flag
 		if !isOpen {
 			needed[best.flag] = best.value

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"tandem/gateway/api"
+	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/wire/host"
 )
@@ -28,7 +29,7 @@ func addUnrecorded(o *api.Overview, slots []shard.Slot, configured []host.Member
 
 		names = append(names, n.Name)
 		if command == "" {
-			command = "tandem nodes set-address " + n.Name + " " + configured[at].Address
+			command = "tandem nodes set-address " + n.Name + " " + shell.Word(configured[at].Address)
 		}
 	}
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tandem/gateway/api"
+	"tandem/internal/shell"
 	"tandem/wire/textapi"
 )
 
@@ -26,7 +27,7 @@ func lostWriteFindings(status textapi.Status) (findings []api.Finding) {
 		action := fmt.Sprintf("on %s, run `tandem-node export %s FILE`; review the file, bring missing users "+
 			"back with `tandem import FILE --on-conflict skip`, and repeat lost updates and deletes; then run "+
 			"`tandem-node forget %[2]s`",
-			status.Node, c.Path)
+			status.Node, shell.Word(c.Path))
 		findings = append(findings, degraded(what, action))
 	}
 
@@ -52,7 +53,7 @@ func leftoverNotes(status textapi.Status, lost []api.LostShard) (notes []string)
 		if c.Leftover && slices.ContainsFunc(lost, func(s api.LostShard) bool { return s.Shard == c.Shard }) {
 			notes = append(notes, fmt.Sprintf("%s may have more users of shard %d: read them with "+
 				"`tandem-node export %s FILE`",
-				status.Node, c.Shard, c.Path))
+				status.Node, c.Shard, shell.Word(c.Path)))
 		}
 	}
 

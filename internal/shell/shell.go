@@ -1,4 +1,4 @@
-// Package shell quotes the arguments of commands that messages suggest.
+// Package shell quotes the arguments of commands that messages suggest, for POSIX shells, zsh and fish.
 package shell
 
 import (
@@ -6,9 +6,11 @@ import (
 	"strings"
 )
 
-var plain = regexp.MustCompile(`^[\w./:=+-]+$`)
+// plain matches a word that needs no quotes. zsh replaces one that starts with "=" by the path of a program.
+var plain = regexp.MustCompile(`^[\w./:+-][\w./:=+,-]*$`)
 
-// Word returns a text as one word of a command, in quotes only if it needs them.
+// Word returns a text as one word of a command, in quotes only if it needs them. Give the result no precision in
+// a format: without its closing quote, the next quoted text would run.
 func Word(text string) string {
 	if plain.MatchString(text) {
 		return text
@@ -16,5 +18,7 @@ func Word(text string) string {
 	return Quote(text)
 }
 
-// Quote returns a text in single quotes.
-func Quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
+// Quote returns a text in single quotes. Backslashes go outside them, because fish reads escapes within them.
+func Quote(text string) string {
+	return "'" + strings.NewReplacer(`'`, `'\''`, `\`, `'\\'`).Replace(text) + "'"
+}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/shell"
 	"tandem/node/internal/machines"
 	"tandem/shard"
 	"tandem/wire/certs"
@@ -104,13 +105,13 @@ func clusterOf(dir string, all []machines.Machine) (string, error) {
 		want := shard.Identity{Cluster: cluster, Role: shard.RoleNode, Name: m.Name}
 		if uris := leaves[m.Name].URIs; len(uris) == 0 || uris[0].String() != want.String() {
 			return "", fmt.Errorf("%w: %s has no certificate for %s; run %s certs issue node %s --cluster %s", errCerts,
-				filepath.Join(dir, m.Name), want, proc.Program(), m.Name, cluster)
+				filepath.Join(dir, m.Name), want, proc.Program(), m.Name, shell.Word(cluster))
 		}
 	}
 	for _, m := range machines.With(all, machines.Gateway) {
 		if rest.VerifyHostname(m.Host) != nil {
 			return "", fmt.Errorf("%w: the REST API's certificate lacks the address of %s; run %s certs renew "+
-				"--hosts %s", errCerts, m.Name, proc.Program(), m.Host)
+				"--hosts %s", errCerts, m.Name, proc.Program(), shell.Word(m.Host))
 		}
 	}
 	return cluster, nil
@@ -155,9 +156,9 @@ func checkReloaded(dir, cluster string, all []machines.Machine) error {
 
 // adminEnv returns a shell script that points the tandem command at the cluster.
 func adminEnv(dir string, all []machines.Machine) ([]byte, error) {
-	const script = "export TANDEM_GATEWAY='%s'\nexport TANDEM_CA='%s/rest/ca.crt'\n" +
-		"export TANDEM_TOKEN_FILE='%[2]s/admin.token'\n"
+	const script = "export TANDEM_GATEWAY=%s\nexport TANDEM_CA=%s\nexport TANDEM_TOKEN_FILE=%s\n"
 
 	dir, err := filepath.Abs(dir)
-	return fmt.Appendf(nil, script, machines.GatewayURLs(all), strings.ReplaceAll(dir, "'", `'\''`)), err
+	return fmt.Appendf(nil, script, shell.Quote(machines.GatewayURLs(all)), shell.Quote(dir+"/rest/ca.crt"),
+		shell.Quote(dir+"/admin.token")), err
 }

@@ -186,10 +186,10 @@ func createIndexes(j job) {
 // targetFlags returns the flags with which another command reaches the cluster of a restore.
 func targetFlags(j job) string {
 	if j.flags.CA == "" {
-		return "--gateway " + j.flags.Gateway
+		return "--gateway " + shell.Word(j.flags.Gateway)
 	}
 
-	return "--gateway " + j.flags.Gateway + " --ca " + shell.Quote(j.flags.CA)
+	return "--gateway " + shell.Word(j.flags.Gateway) + " --ca " + shell.Quote(j.flags.CA)
 }
 
 // shardReaders is how many shards of the backup are read concurrently. The users of one shard mostly go to the same

@@ -12,6 +12,7 @@ import (
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
 	"tandem/gateway/api"
+	"tandem/internal/shell"
 	"tandem/shard/attributes"
 )
 
@@ -41,7 +42,7 @@ func Apply(change Change, stored, line api.User) (api.User, error) {
 	for _, key := range change.Unknown {
 		if members.At(stored.Attributes, key) != nil {
 			return stored, fmt.Errorf("has a %s, but the file seems to have none at all; export it with the hashes, "+
-				"or keep the stored ones with --omit %[1]s", key)
+				"or keep the stored ones with --omit %s", key, shell.Word(key))
 		}
 	}
 	if path := blockedPath(change, stored, line); path != "" {
@@ -126,7 +127,7 @@ func missingTypes(change Change, stored, line api.User) (flags string) {
 			kind = fields.JSON
 		}
 		if kind != "" && kindAt(given, path) == '"' {
-			flags += fmt.Sprintf(" --type %q", strings.Join(path, ".")+"="+kind)
+			flags += " --type " + shell.Word(strings.Join(path, ".")+"="+kind)
 		}
 	}
 

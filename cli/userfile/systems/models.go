@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"tandem/cli/userfile/members"
+	"tandem/internal/shell"
 )
 
 const (
@@ -49,7 +50,8 @@ func TakeModel(m *Models, system System, record []members.Member) (isAccount boo
 		return false, "", fmt.Errorf("the models %.60q and %.60q both look like accounts; give the project's "+
 			"AUTH_USER_MODEL with --model", m.Chosen, model)
 	case isCandidate && m.Chosen == "" && wasSkipped:
-		return false, "", fmt.Errorf("only some records of %.60q look like accounts; --model %.60[1]q reads all", model)
+		return false, "", fmt.Errorf("only some records of %.60q look like accounts; --model %s reads all", model,
+			shell.Word(model))
 	case isCandidate && m.Chosen == "":
 		m.Chosen, m.IsGuessed = model, model != defaultModel
 		return true, fmt.Sprintf("reading the model %.60q, and no other; --model chooses another", model), nil

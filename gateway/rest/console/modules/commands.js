@@ -4,11 +4,12 @@ import {urlOf} from './api.js';
 import {$, make} from './dom.js';
 
 /**
- * shellWord quotes a text for a POSIX shell. A filter can come from a link, so nothing in it may run.
+ * shellWord quotes a text for a shell. A filter can come from a link, so nothing in it may run. Backslashes go outside
+ * the quotes, because fish reads escapes within them.
  * @param {string} text
  * @returns {string}
  */
-const shellWord = text => `'${text.replaceAll("'", "'\\''")}'`;
+const shellWord = text => `'${text.replaceAll(/['\\]/g, "'\\$&'")}'`;
 
 /**
  * showCommands offers the commands for a filter. Those that write need one, and are dry runs.
