@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"time"
 
 	"tandem/wire"
 )
@@ -46,8 +47,9 @@ var (
 	errClusterUnknown = errors.New("cluster unknown")    // the node or the gateway has no cluster yet
 )
 
-// UnreachableText describes a node that has had no connection for longer than unreachableAfter.
-var UnreachableText = fmt.Sprintf("has been unreachable for more than %v", unreachableAfter)
+// UnreachableText describes a node that has had no connection for longer than unreachableAfter. A time follows it, not
+// a duration, so that the text stays the same throughout an outage.
+const UnreachableText = "has been unreachable since"
 
 // notMemberText describes a node whose number (slot) is now unused or belongs to another node.
 const notMemberText = "is not one of the cluster's nodes"
@@ -93,7 +95,7 @@ func disconnectedError(down downtime, cause error, persistent bool) error {
 	state := "cannot be reached"
 	classes := []error{errLink, errNotSent}
 	if persistent {
-		state = UnreachableText
+		state = UnreachableText + " " + down.since.UTC().Format(time.DateTime) + " UTC"
 		classes = append(classes, errPersistent)
 	}
 	return classified{fmt.Errorf("%s %s: %w", node, state, cause), classes}

@@ -4,13 +4,15 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"time"
 
 	"tandem/wire/peer"
 )
 
 // A message names the address once, and mentions the deadline only if it has passed.
 func TestFailureMessages(t *testing.T) {
-	at := downtime{route: peer.Route{Name: "db-2", Address: "127.0.0.1:7402"}, known: "127.0.0.1:7402"}
+	at := downtime{route: peer.Route{Name: "db-2", Address: "127.0.0.1:7402"}, known: "127.0.0.1:7402",
+		since: time.Date(2030, 1, 2, 4, 4, 5, 0, time.FixedZone("CET", 3600))}
 	cause := &net.OpError{Op: "dial", Net: "tcp", Addr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 7402},
 		Err: errors.New("connection refused")}
 	recent := disconnectedError(at, cause, false)
@@ -24,7 +26,7 @@ func TestFailureMessages(t *testing.T) {
 	}{
 		{passed, recent, "no response within the deadline: " + where + "cannot be reached: connection refused"},
 		{ahead, long, "no replica is available: " + where +
-			"has been unreachable for more than 1.5s: connection refused"},
+			"has been unreachable since 2030-01-02 03:04:05 UTC: connection refused"},
 		{passed, timeoutError("db-1"), "no response within the deadline: db-1 is not responding"},
 		{passed, queueFullError("db-1"), "no response within the deadline: too many requests are queued for db-1"},
 	} {
