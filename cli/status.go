@@ -94,7 +94,7 @@ var changeFormats = map[string]string{
 
 // PrintStatus prints an overview as text, beginning with whatever needs an operator.
 func PrintStatus(out io.Writer, o api.Overview) {
-	problems := groupFindings(o)
+	problems := groupFindings(o.Findings)
 	summary := usersSummary(o.Shards)
 	if len(problems) > 0 {
 		summary = shard.Quantity(len(problems), "problem") + "; " + summary

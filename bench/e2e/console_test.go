@@ -240,7 +240,9 @@ func TestConsole(t *testing.T) {
 			}
 		}
 	}
-	b.says("findings", "db-1 is dead")
+	b.says("worst", "1 problem: db-1 is dead")
+	b.becomes("document.querySelectorAll('#findings > li').length === 1")
+	b.becomes("document.querySelector('#findings ul').textContent.includes('start db-1 before then')")
 	b.run(chromedp.Click("#theme"), chromedp.Click("#worst"))
 	b.shoot("console-degraded")
 

@@ -27,7 +27,7 @@ func TestExpiryIsAHintAndThenTheFirstProblem(t *testing.T) {
 	}
 
 	want := []api.Finding{degraded("the certificate of this gateway expired at 2030-01-01 00:00:00 UTC", renewAdvice),
-		degraded("db-2 is dead: ", certificateAdvice)}
+		causedBy("node db-2", degraded("db-2 is dead: ", certificateAdvice))[0]}
 	if _, got := diagnose(&o, CopySurvey{}, nil); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,42 +19,37 @@ const minFreeDisk = 0.1
 // the first seven, which depend on the clone, and the versions of Go and RocksDB, which depend on the machine.
 var buildDetails = regexp.MustCompile(`([0-9a-f]{7})[0-9a-f]+| go1\..*`)
 
-// diagnose returns the health of the cluster and its problems, most severe first. The survey and its verdicts are
+// causeUnserved is the cause of the finding that shards are not served, and of those that say more about it.
+const causeUnserved = "unserved shards"
+
+// diagnose returns the health of the cluster and its findings, most severe first. The survey and its verdicts are
 // needed only while a shard is down.
 func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health string, findings []api.Finding) {
 	health = api.HealthOK
 	findings = append([]api.Finding{}, o.Expired...) // first, because they cause the others
 	majorityLost := isMajorityLost(o.Nodes)
 
-	var unserved, slow []int
-	var complete []api.ShardOverview    // the unserved shards that are not known to lack writes
-	oneReplica := map[string][]string{} // shards with neither a backup in sync nor a witness, by leader
+	var unserved []int
+	var complete []api.ShardOverview // the unserved shards that are not known to lack writes
 	for _, s := range o.Shards {
 		if isDown(s) {
 			unserved = append(unserved, s.Shard)
 			if !slices.ContainsFunc(verdicts, func(v LossReport) bool { return v.Shard == s.Shard }) {
 				complete = append(complete, s)
 			}
-		} else if s.Slow {
-			slow = append(slow, s.Shard)
-		} else if s.Served && !s.InSync && s.Witness == "" {
-			oneReplica[s.Leader] = append(oneReplica[s.Leader], strconv.Itoa(s.Shard))
 		}
 	}
 	down := len(unserved) > 0
 	if down {
 		health = api.HealthDown
-		findings = append(findings, api.Finding{
+		outage := []api.Finding{{
 			Severity: api.HealthDown,
 			What:     "no node serves shards " + strings.Trim(fmt.Sprint(unserved), "[]"),
 			Action:   unservedAction(o.Nodes, copies, majorityLost),
-		})
-		findings = append(findings, lossFindings(copies, verdicts, unserved)...)
-		findings = append(findings, unservedWitnessFindings(groupWitnessed(complete, false))...)
-	}
-	if len(slow) > 0 {
-		what := "requests wait for a slow takeover of shards " + strings.Trim(fmt.Sprint(slow), "[]")
-		findings = append(findings, degraded(what, slowTakeoverAdvice))
+		}}
+		outage = append(outage, lossFindings(copies, verdicts, unserved)...)
+		outage = append(outage, unservedWitnessFindings(groupWitnessed(complete, false))...)
+		findings = append(findings, causedBy(causeUnserved, outage...)...)
 	}
 
 	findings = append(findings, o.LostWrites...)
@@ -70,26 +66,35 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 			continue // a drained node's disk and build no longer matter
 		}
 
+		var unready []api.Finding
 		if n.State != stateLive && n.State != stateStandby {
-			findings = append(findings, degraded(n.Name+" is "+n.State+": "+n.Reason, nodeAction(n, o.Ring, down)))
+			unready = append(unready, degraded(n.Name+" is "+n.State+": "+n.Reason, nodeAction(n, o.Ring, down)))
 		}
 		for _, check := range n.FailingChecks {
 			action := checkAction(n, check.Name, majorityLost, down)
-			findings = append(findings, degraded(n.Name+": "+check.Name+": "+check.Reason, action))
+			unready = append(unready, degraded(n.Name+": "+check.Name+": "+check.Reason, action))
 		}
+		cause := nodeCause(n.Name)
+		if down && onlyLacksShards(n) {
+			cause = causeUnserved
+		}
+		findings = append(findings, causedBy(cause, unready...)...)
+
+		var own []api.Finding
 		if n.Disk.Size > 0 && float64(n.Disk.Free) < minFreeDisk*float64(n.Disk.Size) {
 			what := fmt.Sprintf("the disk of %s has %d MiB left", n.Name, n.Disk.Free>>20)
-			findings = append(findings, degraded(what, "free up space: writes stop while the disk is full"))
+			own = append(own, degraded(what, "free up space: writes stop while the disk is full"))
 		}
 		if !down { // a shard that nobody serves cannot be rebuilt
-			findings = append(findings, healingFindings(n)...)
+			own = append(own, healingFindings(n)...)
 		}
-		findings = append(findings, eventFindings(n)...)
-		findings = append(findings, clockFindings(n.Name, n.ClockSkew)...)
+		own = append(own, eventFindings(n)...)
 		if n.Repair.NoRoom != "" {
-			findings = append(findings, degraded("the repair of "+n.Name+" is waiting, because "+n.Repair.NoRoom,
+			own = append(own, degraded("the repair of "+n.Name+" is waiting, because "+n.Repair.NoRoom,
 				removalAction(tryFreeing, n.Name, o.Ring)))
 		}
+		findings = append(findings, causedBy(nodeCause(n.Name), own...)...)
+		findings = append(findings, clockFindings(n.Name, n.ClockSkew)...) // a wrong clock causes none of those
 
 		if source := buildDetails.ReplaceAllString(n.Build, "$1"); source != "" && !slices.Contains(sources, source) {
 			sources = append(sources, source)
@@ -104,14 +109,9 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 	findings = append(findings, clockFindings("this gateway", o.ClockSkew)...)
 	findings = append(findings, constraintFindings(o.Unique)...)
 
-	// Shards with one replica are listed last, because they are usually a consequence of another finding.
-	for _, n := range o.Nodes {
-		if shards := oneReplica[n.Name]; len(shards) > 0 {
-			what := fmt.Sprintf("shards with one replica, on %s: %s", n.Name, strings.Join(shards, " "))
-			findings = append(findings,
-				degraded(what, "do not stop "+n.Name+" until these shards have two replicas again"))
-		}
-	}
+	// These come last, because they usually follow from a node's finding, which is then the headline of their problem.
+	findings = append(findings, takeoverFindings(o.Shards)...)
+	findings = append(findings, oneReplicaFindings(o.Shards)...)
 	findings = append(findings, witnessFindings(groupWitnessed(o.Shards, true))...)
 
 	if !down && len(findings) > 0 {
@@ -124,6 +124,70 @@ func isDown(s api.ShardOverview) bool { return !s.Served && !s.Moving }
 
 func degraded(what, action string) api.Finding {
 	return api.Finding{Severity: api.HealthDegraded, What: what, Action: action}
+}
+
+func nodeCause(name string) string { return "node " + name }
+
+// onlyLacksShards reports whether a node's only fault is that it serves no shard, as when its neighbours are dead.
+func onlyLacksShards(n api.NodeOverview) bool {
+	return len(n.FailingChecks) == 1 && n.FailingChecks[0].Name == "shards"
+}
+
+// causedBy makes findings one problem.
+func causedBy(cause string, findings ...api.Finding) []api.Finding {
+	for i := range findings {
+		findings[i].Cause = cause
+	}
+
+	return findings
+}
+
+// takeoverFindings reports the shards whose change of leader is slow, by the node that they are being taken from.
+func takeoverFindings(shards []api.ShardOverview) (findings []api.Finding) {
+	slow := map[string][]string{}
+	for _, s := range shards {
+		former := s.Leader
+		if !s.InSync { // the view has already changed
+			former = s.Backup
+		}
+		if s.Slow {
+			slow[former] = append(slow[former], strconv.Itoa(s.Shard))
+		}
+	}
+
+	for _, former := range slices.Sorted(maps.Keys(slow)) {
+		what := "requests wait for a slow takeover of shards " + strings.Join(slow[former], " ")
+		findings = append(findings, causedBy(nodeCause(former), degraded(what, slowTakeoverAdvice))...)
+	}
+
+	return findings
+}
+
+// oneReplicaFindings reports the served shards that have neither a backup in sync nor a witness, by pair of nodes.
+func oneReplicaFindings(shards []api.ShardOverview) (findings []api.Finding) {
+	type pair struct{ leader, backup string }
+
+	var pairs []pair
+	alone := map[pair][]string{}
+	for _, s := range shards {
+		if !s.Served || s.InSync || s.Witness != "" {
+			continue
+		}
+
+		p := pair{s.Leader, s.Backup}
+		if alone[p] == nil {
+			pairs = append(pairs, p)
+		}
+		alone[p] = append(alone[p], strconv.Itoa(s.Shard))
+	}
+
+	for _, p := range pairs {
+		what := fmt.Sprintf("shards with one replica, on %s: %s", p.leader, strings.Join(alone[p], " "))
+		action := "do not stop " + p.leader + " until these shards have two replicas again"
+		findings = append(findings, causedBy(nodeCause(p.backup), degraded(what, action))...)
+	}
+
+	return findings
 }
 
 // minEventShare is the fraction of a disk below which retained events are not blamed for filling it.

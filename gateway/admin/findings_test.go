@@ -60,6 +60,71 @@ func TestOneDeadNodeIsOneProblem(t *testing.T) {
 	}
 }
 
+func TestFindingsHaveTheirCauses(t *testing.T) {
+	type nodes = []api.NodeOverview
+	type shards = []api.ShardOverview
+
+	dead1 := api.NodeOverview{Name: "db-1", State: stateDead}
+	dead2 := api.NodeOverview{Name: "db-2", State: stateDead}
+	slow := api.NodeOverview{Name: "db-1", State: stateLive, Healing: &api.Healing{State: textapi.HealingPending}}
+	skewed := api.NodeOverview{Name: "db-1", State: stateLive, ClockSkew: 90}
+	survivor := api.NodeOverview{Name: "db-0", State: stateSuspect, FailingChecks: []api.CheckResult{{Name: "shards"}}}
+	without1 := api.ShardOverview{Leader: "db-0", Backup: "db-1", Served: true}
+	without2 := api.ShardOverview{Leader: "db-0", Backup: "db-2", Served: true}
+	witnessed := api.ShardOverview{Leader: "db-0", Backup: "db-1", Witness: "db-2", Served: true}
+	unserved := api.ShardOverview{Leader: "db-0", Backup: "db-1", Witness: "db-2"}
+	beforeTakeover := api.ShardOverview{Leader: "db-1", Backup: "db-0", InSync: true, Moving: true, Slow: true}
+	inTakeover := api.ShardOverview{Leader: "db-2", Backup: "db-1", Moving: true, Slow: true}
+
+	for name, c := range map[string]struct {
+		nodes  nodes
+		shards shards
+		causes string
+		count  string
+	}{
+		"two dead neighbours of one leader": {nodes{dead1, dead2}, shards{without1, without2},
+			"node db-1, node db-2, node db-1, node db-2", "2 problems;"},
+		"two dead nodes of three": {nodes{survivor, dead1, dead2}, shards{unserved},
+			strings.Repeat("unserved shards, ", 4) + "node db-1, node db-2", "3 problems;"},
+		"a node that is catching up": {nodes{survivor}, nil, "node db-0, node db-0", "1 problem;"},
+		"a slow node":                {nodes{slow}, shards{witnessed, without1}, "node db-1, node db-1, node db-1", "1 problem;"},
+		"a slow takeover":            {nodes{dead1}, shards{beforeTakeover, inTakeover}, "node db-1, node db-1", "1 problem;"},
+		"a wrong clock":              {nodes{skewed}, shards{witnessed}, ", node db-1", "2 problems;"},
+	} {
+		o := api.Overview{Nodes: c.nodes, Shards: c.shards}
+		o.Health, o.Findings = diagnose(&o, CopySurvey{}, nil)
+
+		var causes []string
+		for _, f := range o.Findings {
+			causes = append(causes, f.Cause)
+		}
+		if got := strings.Join(causes, ", "); got != c.causes {
+			t.Errorf("%s: got the causes %q, want %q", name, got, c.causes)
+		}
+		if text := printedStatus(o); !strings.Contains(text, "  "+c.count) {
+			t.Errorf("%s: want %q in\n%s", name, c.count, text)
+		}
+	}
+}
+
+// A gateway of an earlier release sends no causes.
+func TestFindingsWithoutCausesAreNotGrouped(t *testing.T) {
+	o := api.Overview{Findings: []api.Finding{degraded("a", "b"), degraded("c", "d")}}
+	const want = "2 problems; 0 users in 0 shards\n\nPROBLEMS\n- a\n  to do: b\n- c\n  to do: d\n"
+	if text := printedStatus(o); !strings.Contains(text, want) {
+		t.Errorf("want %q in\n%s", want, text)
+	}
+}
+
+func TestOnlyADeadNodeIsToBeStarted(t *testing.T) {
+	for state, want := range map[string]string{stateDead: "start db-1 before then", stateLive: "check the disk"} {
+		n := api.NodeOverview{Name: "db-1", State: state, Healing: &api.Healing{State: textapi.HealingPending}}
+		if got := healingFindings(n)[0].Action; !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %q, want %q", state, got, want)
+		}
+	}
+}
+
 // Each problem yields a finding with advice, and determines the health of the cluster.
 func TestDiagnose(t *testing.T) {
 	live := func(name string) api.NodeOverview { return api.NodeOverview{Name: name, State: "live", Build: "v1"} }

@@ -63,7 +63,7 @@ func healingDetail(h textapi.Healing) string {
 // healingActions has the advice for each state of a dead node's healing, as a format for its name.
 var healingActions = map[string]string{
 	textapi.HealingOff:     "start or replace %s before its witnesses give up",
-	textapi.HealingPending: "get %s back in sync before then, and no replica moves",
+	textapi.HealingPending: "start %s before then to avoid the rebuild",
 	textapi.HealingWaiting: "remove that cause, and healing begins by itself; or start or replace %s",
 	textapi.HealingRunning: "keep the other nodes running; %s can be started or replaced at any time",
 	textapi.HealingDone:    "keep more than half of all nodes running; once %s is back, it gets its share by itself",
@@ -75,7 +75,12 @@ func healingFindings(n api.NodeOverview) []api.Finding {
 		return nil
 	}
 
-	return []api.Finding{degraded(n.Healing.Detail, fmt.Sprintf(healingActions[n.Healing.State], n.Name))}
+	action := healingActions[n.Healing.State]
+	if n.Healing.State == textapi.HealingPending && n.State != stateDead { // it runs, so it cannot be started
+		action = "check the disk, network and log of %s before then to avoid the rebuild"
+	}
+
+	return []api.Finding{degraded(n.Healing.Detail, fmt.Sprintf(action, n.Name))}
 }
 
 // wholeRing returns the names of the nodes in ring order. The gateway's topology lacks the place of a node whose

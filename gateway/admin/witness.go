@@ -89,7 +89,7 @@ func witnessFindings(groups []witnessGroup) (findings []api.Finding) {
 		what := fmt.Sprintf("%s stores the writes that %s lacks, as the witness of shards %s", g.Witness, g.Backup,
 			g.numbers)
 		action := fmt.Sprintf("do not stop %s or %s until these shards have two replicas again", g.Leader, g.Witness)
-		findings = append(findings, degraded(what, action))
+		findings = append(findings, causedBy(nodeCause(g.Backup), degraded(what, action))...)
 	}
 
 	return findings

@@ -7,13 +7,35 @@ import {clock, count, duration, gib, integer, mib, millis, percent, short} from 
 
 const healthLabels = {well: 'Healthy', degraded: 'Degraded: all users are available', down: 'Down: some users are unavailable'};
 
+/** @typedef {{what: string, action: string, cause?: string}} Finding */
+
+/**
+ * problemsOf groups the findings by cause, as "tandem status" does. One without a cause is a problem of its own.
+ * @param {Finding[]} findings
+ * @returns {Finding[][]}
+ */
+const problemsOf = findings => {
+  const problems = new Map();
+  for (const f of findings) problems.set(f.cause ?? f, [...problems.get(f.cause ?? f) ?? [], f]);
+  return [...problems.values()];
+};
+
+/**
+ * problemItem shows the first finding of a problem, with the others in a list below it.
+ * @param {Finding[]} problem
+ * @returns {HTMLElement}
+ */
+const problemItem = ([first, ...related]) => make('li', {}, first.what, make('span', {}, ...withCode('To do: ' + first.action)),
+  ...related.length > 0 ? [make('ul', {}, ...related.map(f => problemItem([f])))] : []);
+
 const showHealth = o => {
+  const problems = problemsOf(o.wrong);
   setText('health', healthLabels[o.health]);
   $('health').dataset.health = o.health;
   $('wrong').hidden = o.wrong.length === 0;
   $('wrong').dataset.severity = o.health;
-  fill('worst', o.wrong, () => [count(o.wrong.length, 'problem'), make('span', {}, `: ${o.wrong[0]?.what ?? ''}`)]);
-  fill('findings', o.wrong, () => o.wrong.map(w => make('li', {}, w.what, make('span', {}, ...withCode('To do: ' + w.action)))));
+  fill('worst', o.wrong, () => [count(problems.length, 'problem'), make('span', {}, `: ${o.wrong[0]?.what ?? ''}`)]);
+  fill('findings', o.wrong, () => problems.map(problemItem));
   $('build').textContent = 'gateway ' + o.build;
 };
 
