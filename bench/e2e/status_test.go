@@ -95,6 +95,10 @@ func TestStatus(t *testing.T) {
 	}
 	c.kill(1)
 	becomes(1, "DEGRADED  1 problem;", "db-1 is dead", "start it again", "continues without db-1", "over from db-1")
+	c.awaitLog(t, "db-0", "level=INFO msg=view")
+	if c.hasLogged(t, "db-0", "epoch=1 leader=") {
+		t.Error("db-0 logs the first views of a new cluster, want only changes")
+	}
 	c.kill(2)
 	becomes(2, "DOWN  ", "; at least ", "not counted", "no node serves shards")
 	c.start(1)

@@ -80,9 +80,10 @@ func TestLossWhileStoppingIsNotAWarning(t *testing.T) {
 		leaving bool
 		err     error
 		want    string
-	}{{false, io.EOF, "level=WARN"}, {false, errNotYet, "level=INFO"}, {true, io.EOF, "level=INFO"}} {
+	}{{false, io.EOF, "level=WARN"}, {false, errNotYet, "level=DEBUG"}, {true, io.EOF, "level=INFO"}} {
 		logged, raw := bytes.Buffer{}, net.Conn(lateConn{})
-		node := bus.NewWiring(bus.Node{Log: slog.New(slog.NewTextHandler(&logged, nil)), Layout: nodetest.Layout,
+		log := slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		node := bus.NewWiring(bus.Node{Log: log, Layout: nodetest.Layout,
 			Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}, Stopping: make(chan struct{})}).Node
 		if c.leaving {
 			close(node.Stopping)
