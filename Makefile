@@ -25,7 +25,7 @@ SYFT := github.com/anchore/syft/cmd/syft@v1.57.2
 CHROMEDP := github.com/chromedp/chromedp@v0.15.1
 PACKAGES := g++ librocksdb-dev
 # ESLint is named by its path, because the versions from npm have other flags.
-LINTERS := shellcheck /usr/share/nodejs/eslint/bin/eslint.js:eslint
+LINTERS := shellcheck /usr/share/nodejs/eslint/bin/eslint.js:eslint flake8 mypy tsc:node-typescript
 # What tests run, as PROGRAM or PROGRAM:PACKAGE.
 TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat restic curl nc.openbsd:netcat-openbsd jq python3 node:nodejs systemd-analyze:systemd pg_createcluster:postgresql $(LINTERS)
 SOURCES := bench cli client gateway internal node shard wire
@@ -35,8 +35,8 @@ RACEFLAGS := -race -gcflags=all=-dwarf=false
 # Unit tests that repeat one check many times, or run external programs. They reach no concurrent code that other tests
 # do not, so the race detector, under which they take ten times as long, skips them.
 REPEATING_TESTS := TestPowerLoss.* TestFlippedBitInTheWALIsCorruption TestAGetNeverHidesAnUnreadableBlock \
-  TestReplayMatchesTheVerdict TestCopiesFromAnyMomentsOfAnOperation TestTheRecipesRun TestTheFeedRecipeRuns \
-  TestEndlessInputIsRefused TestSalvageAfterDamageAtEveryByte
+  TestReplayMatchesTheVerdict TestCopiesFromAnyMomentsOfAnOperation TestTheCurlRecipeRuns TestTheExampleClients \
+  TestTheMirrorExampleRuns TestEndlessInputIsRefused TestSalvageAfterDamageAtEveryByte
 # All unit tests that take seconds of CPU time.
 SLOW_TESTS := $(REPEATING_TESTS) TestAPurgeRemovesStaleReservations TestAPurgeStartsByItselfAndWaitsForScans \
   TestBothReplicasCompactAfterAMassDelete TestALookupRespondsLikeAnIndexOrAScan TestEveryWalkVisitsEachUserOnce \
@@ -287,7 +287,7 @@ lint: deps lint-scripts ## run gofmt, go vet, staticcheck, lint-scripts and the 
 	@go test -count=1 -timeout 30m -run . ./bench/lint
 	@echo "lint: no findings"
 
-lint-scripts: ## run ShellCheck and ESLint on the scripts that .ci/unlinted does not list; installs them if missing
+lint-scripts: ## lint the scripts that .ci/unlinted does not list, and check their types; installs the linters if missing
 	@$(MAKE) test-deps TEST_PROGRAMS='$(LINTERS)'
 	@.ci/lint-scripts
 

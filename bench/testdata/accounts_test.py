@@ -1,155 +1,416 @@
-"""Tests the account recipes of docs/recipes.md. TestAccountRecipes provides their modules and a cluster."""
+"""Tests the account service in examples/python. TestPythonAccounts provides a new cluster, and the variables TEST_*."""
+import json
+import os
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
 import time
 import unittest
+import uuid
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from functools import partial
+from typing import Any, TypeVar
 from unittest import mock
 
 import accounts
-from recipe import API, call, update
+import organizations
+import providers
+import tandem
+from accounts import Accounts, NotSetUp
+from tandem import Json, Tandem, TandemError
+
+T = TypeVar("T")
+OLD, NEW = "old password", "new password"
+
+client = Tandem(private=True, patience=120)
 
 
-def sign_up(id: str, username: str) -> None:
-    attributes = {"username": username, "password": accounts.hash_password(id + "'s password", rounds="1")}
-    call("POST", API, {"id": id, "name": "", "email": id + "@example.org", "group": 1, "attributes": attributes})
+def must(value: T | None) -> T:
+    assert value, f"got {value!r}"
+    return value
 
 
-class Recipes(unittest.TestCase):
+def command(*arguments: str) -> None:
+    done = subprocess.run([os.environ["TEST_COMMAND"], *arguments], capture_output=True, text=True)
+    assert done.returncode == 0, done
+
+
+def program(*arguments: str, password: str = "", code: int = 0) -> str:
+    """Runs accounts.py in a directory that has only it and the client."""
+    with tempfile.TemporaryDirectory() as directory:
+        for module in accounts, tandem:
+            shutil.copy(must(module.__file__), directory)
+        done = subprocess.run([sys.executable, "-E", "accounts.py", *arguments], cwd=directory, input=password + "\n",
+                              capture_output=True, text=True)
+    assert done.returncode == code, done
+    return (done.stderr if code else done.stdout).strip()
+
+
+def set_up() -> tuple[Accounts, providers.Providers]:
+    """Sets the cluster up as the examples say. Until then, they must refuse to run."""
+    expect = unittest.TestCase()
+    expect.assertIn("accounts.py setup", program("sign-up", "ada@example.org", "Ada", password=OLD, code=1))
+
+    for id in "twin-1", "twin-2":
+        client.create({"id": id, "name": "", "email": "twin@example.org", "group": 0})
+    expect.assertIn("share an email", program("setup", code=1))
+    expect.assertRaises(NotSetUp, Accounts, client, "1")
+    client.delete("twin-2")
+    program("setup")
+
+    command("private", "remove", "sessions")
+    expect.assertRaises(NotSetUp, Accounts, client, "1")
+    program("setup")
+    expect.assertRaises(ValueError, Accounts, Tandem(), "1")
+    service = Accounts(client, "1")
+
+    expect.assertRaises(NotSetUp, providers.Providers, service)
+    for line in f"{providers.__doc__}{organizations.__doc__}".splitlines():
+        if line.startswith("    tandem "):
+            command(*shlex.split(line)[1:])
+    return service, providers.Providers(service)
+
+
+service, social = set_up()
+accounts.ROUNDS = 1
+
+
+def unique() -> str:
+    return uuid.uuid4().hex
+
+
+def new_account() -> tuple[str, str]:
+    email = unique() + "@example.org"
+    return must(service.sign_up(email, "Ada", OLD)), email
+
+
+def reset_token(email: str) -> str:
+    return must(service.begin_reset(email))[1]
+
+
+def owner(session: str | None) -> str | None:
+    user = service.check_session(session or "")
+    return user["id"] if user else None
+
+
+def stored(id: str) -> Json:
+    return must(client.get(id))
+
+
+def overwrite(id: str, **attributes: Any) -> None:
+    client.update(stored(id), lambda _: {"attributes": attributes})
+
+
+def together(jobs: Sequence[Callable[[], T]]) -> list[T]:
+    start = threading.Barrier(len(jobs))
+
+    def run(job: Callable[[], T]) -> T:
+        start.wait()
+        return job()
+
+    with ThreadPoolExecutor(len(jobs)) as pool:
+        return list(pool.map(run, jobs))
+
+
+@contextmanager
+def at_next_write(before: Callable[[], object] = lambda: None, lose_response: bool = False) -> Iterator[None]:
+    """Lets another caller act between the decision and the write, or leaves the outcome of the write unknown."""
+    real, pending = client.request, [before]
+
+    def request(method: str, *arguments: Any) -> tandem.Response:
+        if method == "GET" or not pending:
+            return real(method, *arguments)
+        pending.pop()()
+        response = real(method, *arguments)
+        if lose_response:
+            raise TandemError(503, "uncertain", "")
+        return response
+
+    with mock.patch.object(client, "request", request):
+        yield
+    assert not pending, "nothing was written"
+
+
+def later(seconds: int) -> Any:
+    return mock.patch("time.time", return_value=time.time() + seconds)
+
+
+class Flows(unittest.TestCase):
+    def test_program(self) -> None:
+        id = program("sign-up", "ada@example.org", "Ada", password=OLD)
+        first = program("log-in", "ada@example.org", password=OLD)
+        self.assertEqual(json.loads(program("check", first)),
+                         {"id": id, "name": "Ada", "email": "ada@example.org", "group": 0, "attributes": {}})
+        program("finish-reset", program("begin-reset", "ada@example.org"), password=NEW)
+        program("check", first, code=1)
+        second = program("log-in", "ada@example.org", password=NEW)
+        program("log-out", second)
+        program("check", second, code=1)
+
     def test_login(self) -> None:
-        odd = 'Zoë "*" \\ + & 😀'
-        sign_up("ada", odd)
-        sign_up("twin", "ada@example.org")
-        sign_up("nameless", "")
+        odd = 'zoë"*"\\+&😀@example.org'
+        id = must(service.sign_up(odd, "Zoë", OLD))
+        self.assertEqual(owner(service.log_in(f" {odd.upper()} ", OLD)), id)
+        self.assertIsNone(service.log_in(odd, "\ud800"))
+        for typed in ['@" OR id="' + id, "*@example.org", "", "\0@", "\ud800@", '"' * 253 + "@", "@" * 5000]:
+            self.assertIsNone(service.log_in(typed, OLD))
+        self.assertRaises(ValueError, service.sign_up, "", "Nobody", OLD)
+        self.assertRaises(ValueError, service.sign_up, "short@example.org", "Short", "")
 
-        for name, id in [(" ADA@example.org ", "ada"), (odd.upper(), "ada"), ("ada@example.org", "twin")]:
-            self.assertEqual(accounts.log_in(name, id + "'s password"), id)
-        self.assertIsNone(accounts.log_in(odd, "twin's password"))
-        self.assertIsNone(accounts.log_in(" ", "nameless's password"))
-        for typed in ['x" OR id="ada', "*", "\0", "x" * 898, "é" * 149, "x" * 5000]:
-            self.assertEqual(accounts.find(typed, "email=", "attributes.username="), [])
-
-    def test_other_algorithm(self) -> None:
-        sign_up("di", "di")
-        call("PATCH", API + "/di", {"attributes": {"password": "$2b$10$é"}})
-        self.assertIsNone(accounts.log_in("di", "di's password"))
-
-    def test_provider(self) -> None:
-        with ThreadPoolExecutor(4) as pool:
-            ids = set(pool.map(lambda _: accounts.sign_in("google", "1", "Mo", "mo@example.org"), range(4)))
-        self.assertNotIn(None, ids)
-        self.assertEqual(ids, {accounts.sign_in("google", "1", "Mo", "changed@example.org")})
-
-        self.assertIsNone(accounts.sign_in("google", "2", "Another", "mo@example.org"))
-        self.assertIsNone(accounts.sign_in("google", "", "Nobody", "nobody@example.org"))
-        self.assertIsNone(accounts.log_in("mo@example.org", ""))
-
-    def test_provider_without_email(self) -> None:
-        ids = {accounts.sign_in("apple", subject, None, None) for subject in ("1", "2")}
-        self.assertEqual(len(ids - {None}), 2)
-
-    def test_linking(self) -> None:
-        def owner(provider: str, subject: str) -> str | None:
-            return accounts.sign_in(provider, subject, "", "ed@example.org")  # the taken email prevents a sign-up
-
-        sign_up("ed", "ed")
-        call("POST", API, {"id": "flo", "name": "", "email": "", "group": 1})
-        subjects = [str(n) for n in range(100, 116)]
-        with ThreadPoolExecutor(32) as pool:
-            self.assertTrue(all(pool.map(lambda subject: accounts.link("ed", "github", subject), 2 * subjects)))
-        self.assertEqual({owner("github", subject) for subject in subjects}, {"ed"})
-        self.assertEqual({owner("google", "100"), owner("github", "10"), owner("github", "*")}, {None})
-
-        self.assertRaisesRegex(RuntimeError, r"^\(422", accounts.link, "ed", "github", "116")
-        self.assertRaisesRegex(RuntimeError, r"^\(409", accounts.link, "flo", "github", "100")
-        self.assertFalse(accounts.link("nobody", "github", "116"))
-        self.assertFalse(accounts.link("flo", "github", ""))
-
-        accounts.unlink("flo", "github", "101")
-        accounts.unlink("ed", "github", "100")
-        self.assertIsNone(owner("github", "100"))
-        call("PATCH", API + "/flo", {"attributes": {"logins": "github:99"}})  # as a spreadsheet would set it
-        accounts.link("flo", "github", "100")
-        self.assertEqual([owner("github", subject) for subject in ("99", "100", "101")], ["flo", "flo", "ed"])
-
-    def test_concurrent_updates(self) -> None:
-        sign_up("gil", "gil")
-        with ThreadPoolExecutor(32) as pool:
-            users = pool.map(lambda _: update("gil", lambda user: {"group": user["group"] + 1}), range(32))
-        self.assertEqual(sorted(user["group"] for user in users), list(range(2, 34)))
-
-    def test_blocked(self) -> None:
-        sign_up("cy", "cy")
-        blocks = [True, "true", "TRUE", "1801010100000", "2999-01-01T00:00:00.000Z"]
-        for blocked in blocks + [False, None, "2020-01-01T00:00:00Z"]:
-            id = None if blocked in blocks else "cy"
-            call("PATCH", API + "/cy", {"attributes": {"logins": ["google:3"], "login_blocked": blocked}})
-            self.assertEqual(accounts.log_in("cy", "cy's password"), id)
-            self.assertEqual(accounts.sign_in("google", "3", "Cy", "cy@example.org"), id)
-
-    def test_reset(self) -> None:
-        sign_up("bo", "bo")
-        self.assertIsNone(accounts.begin_reset("unknown@example.org"))
-        address, token = accounts.begin_reset("BO@example.org")
-        self.assertEqual(address, "bo@example.org")
-        self.assertEqual(call("GET", API + "/bo")[2]["attributes"], {"username": "bo"})
-
-        self.assertFalse(accounts.finish_reset("not a token", "guessed"))
-        with mock.patch("time.time", return_value=time.time() + 7200):
-            self.assertFalse(accounts.finish_reset(token, "expired"))
-            self.assertFalse(accounts.finish_reset("9" + token, "prolonged"))
-
-        # The second use has found the user before the first clears the token.
-        found = accounts.find(accounts.digest(token), "attributes.reset=")
-        self.assertTrue(accounts.finish_reset(token, "first"))
-        cleared = accounts.find(accounts.digest(token), "attributes.reset=")
-        with mock.patch("accounts.find", side_effect=[found, found, cleared]):
-            self.assertFalse(accounts.finish_reset(token, "second"))
-        self.assertEqual(accounts.log_in("bo", "first"), "bo")
+        self.assertEqual(must(Tandem(patience=120).get(id))["attributes"], {})
+        for imported in "$2b$10$é", "pbkdf2_sha256$many$salt$key", None:
+            overwrite(id, password=imported, failures=None)
+            self.assertIsNone(service.log_in(odd, OLD))
 
     def test_sessions(self) -> None:
-        sign_up("hal", "hal")
-        call("POST", API, {"id": "ivy", "name": "", "email": "", "group": 1})
-        tokens, other = [accounts.begin_session("hal") for _ in range(20)], accounts.begin_session("ivy")
-        self.assertEqual({accounts.check_session(token) for token in tokens}, {"hal"})
-        self.assertIsNone(accounts.check_session("guessed"))
+        id, email = new_account()
+        sessions = [must(service.log_in(email, OLD)) for _ in range(accounts.MAX_SESSIONS + 1)]
+        self.assertEqual([owner(session) for session in sessions], [None] + [id] * accounts.MAX_SESSIONS)
+        with later(accounts.SESSION_SECONDS):
+            self.assertIsNone(owner(sessions[1]))
+        service.log_out(sessions[1])
+        self.assertEqual([owner(session) for session in sessions[1:3]], [None, id])
+        service.log_out(sessions[2], everywhere=True)
+        self.assertIsNone(owner(sessions[3]))
 
-        expired = accounts.begin_session("hal", seconds=0)
-        self.assertIsNone(accounts.check_session(expired))
-        call("PATCH", API + "/hal", {"attributes": {"session_of": "hal", "session_ends": 1}})
-        with self.without_scan():
-            accounts.prune()
-        self.assertEqual(call("GET", f"{API}/session.{accounts.digest(expired)}", allow=404)[0], 404)
+        session = service.log_in(email, OLD)
+        client.delete(id)
+        self.assertIsNone(owner(session))
 
-        accounts.log_out(tokens[0])
-        self.assertEqual([accounts.check_session(token) for token in tokens[:2]], [None, "hal"])
-        with self.without_scan():
-            accounts.end_sessions("hal")
-        self.assertEqual({accounts.check_session(token) for token in tokens}, {None})
-        self.assertEqual(accounts.log_in("hal", "hal's password"), "hal")
+    def test_made_up_tokens(self) -> None:
+        id, email = new_account()
+        secret = must(service.log_in(email, OLD)).partition(":")[2]
+        before = stored(id)
+        for token in ["", "count:x", "changes:x", "..:x", "?limit=1:x", id, id + ":\ud800", f"twin-1:{secret}"]:
+            self.assertIsNone(service.check_session(token))
+            self.assertFalse(service.finish_reset(token, NEW))
+            self.assertFalse(service.rename(token, "Ada", "Eve"))
+            service.log_out(token, everywhere=True)
+        self.assertEqual(stored(id), before)
 
-        self.assertEqual(accounts.check_session(other), "ivy")
-        call("PATCH", API + "/ivy", {"attributes": {"login_blocked": True}})
-        self.assertIsNone(accounts.check_session(other))
-        call("DELETE", API + "/ivy")
-        self.assertIsNone(accounts.check_session(other))
+    def test_reset(self) -> None:
+        id, email = new_account()
+        self.assertIsNone(service.begin_reset("unknown@example.org"))
+        session = must(service.log_in(email, OLD))
+        social.link(session, "github", id)
+        address, token = must(service.begin_reset(email.upper()))
+        self.assertEqual(address, email)
+        self.assertIsNone(owner(token))
+        self.assertFalse(service.finish_reset(session, NEW))
+        with later(accounts.RESET_SECONDS):
+            self.assertFalse(service.finish_reset(token, NEW))
 
-    def test_tenants(self) -> None:
-        odd = 'A+B "&" Co.'
-        for id in ("jo", "kim"):
-            call("POST", API, {"id": id, "name": id, "email": "", "group": 1})
-            accounts.set_role(id, "acme", "member")
-            accounts.set_role(id, odd, "admin")
-        accounts.set_role("jo", "acme", None)
-        with self.without_scan():
-            found = [[user["id"] for user in accounts.members(org)] for org in ("acme", odd, "other")]
-        self.assertEqual(found, [["kim"], ["jo", "kim"], []])
+        with at_next_write(lambda: must(service.finish_reset(token, NEW))):
+            self.assertFalse(service.finish_reset(token, "the second use"))
+        self.assertIsNone(owner(session))
+        self.assertIsNone(social.sign_in("github", id, email=email))
+        self.assertEqual(owner(service.log_in(email, NEW)), id)
 
-    def without_scan(self):
-        def checked(*args):
-            response = call(*args)
-            self.assertEqual(response[1]["Tandem-Source"], "index")
-            return response
+    def test_reset_overtakes_a_login(self) -> None:
+        id, email = new_account()
+        with at_next_write(partial(service.finish_reset, reset_token(email), NEW)):
+            self.assertIsNone(service.log_in(email, OLD))
+        self.assertNotIn("sessions", stored(id)["attributes"])
 
-        return mock.patch("recipe.call", checked)  # as walk sees it
+    def test_a_retry_does_not_hash_again(self) -> None:
+        id, email = new_account()
+        with mock.patch("accounts.hash_password", wraps=accounts.hash_password) as hashing:
+            with at_next_write(lambda: overwrite(id, plan="pro")):
+                self.assertEqual(owner(service.log_in(email, OLD)), id)
+            service.log_in("unknown@example.org", OLD)
+        self.assertEqual(hashing.call_count, 2)
+
+    def test_lock_out(self) -> None:
+        id, email = new_account()
+        session = service.log_in(email, OLD)
+        with at_next_write(lambda: [service.log_in(email, "wrong") for _ in range(accounts.MAX_FAILURES)]):
+            self.assertIsNone(service.log_in(email, OLD))
+        self.assertEqual(owner(session), id)
+        with later(accounts.LOCK_SECONDS):
+            self.assertEqual(owner(service.log_in(email, OLD)), id)
+
+    def test_full_account(self) -> None:
+        id, email = new_account()
+        sessions = [must(service.log_in(email, OLD)) for _ in range(accounts.MAX_SESSIONS)]
+        self.assertRaises(ValueError, service.rename, sessions[0], "Ada", "x" * accounts.MAX_PROFILE)
+        self.assertRaises(ValueError, service.sign_up, "big@example.org", "x" * accounts.MAX_PROFILE, OLD)
+        self.assertTrue(service.rename(sessions[0], "Ada", "x" * (accounts.MAX_PROFILE - 200)))
+        reset_token(email)
+
+        overwrite(id, filler="")  # another writer fills the account to its last byte
+        user = stored(id)
+        used = len(user["name"] + user["email"] + json.dumps(user["attributes"], separators=(",", ":")))
+        overwrite(id, filler="x" * (16384 - used))
+        self.assertRaises(TandemError, overwrite, id, one=1)
+        for _ in range(accounts.MAX_FAILURES):
+            service.log_in(email, "wrong")
+        self.assertIsNone(service.log_in(email, OLD))
+
+    def test_form(self) -> None:
+        id, email = new_account()
+        session = must(service.log_in(email, OLD))
+        with at_next_write(lambda: service.log_in(email, "wrong")):
+            self.assertTrue(service.rename(session, "Ada", "Ada King"))
+        self.assertFalse(service.rename(session, "Ada", "Ada Byron"))
+        with at_next_write(lambda: service.log_out(session)):
+            self.assertFalse(service.rename(session, "Ada King", "Eve"))
+        self.assertEqual(stored(id)["name"], "Ada King")
+
+    def test_lost_responses(self) -> None:
+        with at_next_write(lose_response=True):
+            id, email = new_account()
+        with at_next_write(lose_response=True):
+            self.assertEqual(owner(service.log_in(email, OLD)), id)
+        self.assertEqual(len(stored(id)["attributes"]["sessions"]), 1)
+        token = reset_token(email)
+        with at_next_write(lose_response=True):
+            self.assertTrue(service.finish_reset(token, NEW))
+
+    def test_blocked(self) -> None:
+        id, email = new_account()
+        session = must(service.log_in(email, OLD))
+        social.link(session, "google", id)
+        blocks = [True, "true", "TRUE", "1801010100000", "2999-01-01T00:00:00.000Z"]
+        for blocked in blocks + [False, None, "2020-01-01T00:00:00Z"]:
+            overwrite(id, login_blocked=blocked)
+            results = [owner(session), service.log_in(email, OLD), social.sign_in("google", id)]
+            self.assertEqual([bool(result) for result in results], [blocked not in blocks] * 3, blocked)
+
+    def test_undo(self) -> None:
+        id, email = new_account()
+        session, token = must(service.log_in(email, OLD)), reset_token(email)
+        with tempfile.TemporaryDirectory() as backup:
+            command("backup", backup)
+            service.finish_reset(token, NEW)
+            command("restore", backup, "--overwrite", "--id", id)
+        self.assertEqual(owner(session), id, "without a new era, the undo revives the session")
+
+        renewed = Accounts(client, "2")
+        self.assertIsNone(renewed.check_session(session))
+        self.assertFalse(renewed.finish_reset(token, NEW))
+        self.assertTrue(renewed.check_session(must(renewed.log_in(email, OLD))))
+
+    def test_providers(self) -> None:
+        id = must(owner(social.sign_in("google", "1", "Mo", "mo@example.org")))
+        self.assertEqual(owner(social.sign_in("google", "1", "Mo", "changed@example.org")), id)
+        self.assertIsNone(social.sign_in("google", "2", "Another", "mo@example.org"))
+        self.assertIsNone(service.log_in("mo@example.org", ""))
+        self.assertRaises(ValueError, social.sign_in, "google", "")
+        self.assertNotEqual(must(owner(social.sign_in("apple", "1"))), must(owner(social.sign_in("apple", "2"))))
+
+    def test_linking(self) -> None:
+        (ed, email), (flo, other_email) = new_account(), new_account()
+        eds, flos = must(service.log_in(email, OLD)), must(service.log_in(other_email, OLD))
+
+        def linked(subject: str) -> str | None:
+            user = social.find("github:" + subject)
+            return user["id"] if user else None
+
+        subjects = [str(n) for n in range(100, 116)]
+        self.assertTrue(all(together([partial(social.link, eds, "github", subject) for subject in subjects])))
+        self.assertEqual([linked(subject) for subject in subjects + ["10", "*"]], [ed] * 16 + [None] * 2)
+        self.assertRaisesRegex(TandemError, "^invalid_field", social.link, eds, "github", "116")
+        self.assertRaisesRegex(TandemError, "^not_unique", social.link, flos, "github", "100")
+        self.assertFalse(social.link(flo + ":guessed", "github", "116"))
+
+        social.unlink(flos, "github", "101")
+        with at_next_write(lambda: social.unlink(eds, "github", "100")):
+            self.assertIsNone(social.sign_in("github", "100"))
+        overwrite(flo, logins="github:99")  # as a spreadsheet would set it
+        social.link(flos, "github", "100")
+        self.assertEqual([linked(subject) for subject in ("99", "100", "101")], [flo, flo, ed])
+
+    def test_organizations(self) -> None:
+        odd = 'A+B "&" example.org'
+        for name in "Kim", "Jo":
+            id = must(service.sign_up(name + "@example.org", name, OLD))
+            organizations.set_role(service, id, "acme", "member")
+            organizations.set_role(service, id, odd, name + "'s role")
+        organizations.set_role(service, id, "acme", None)
+        self.assertFalse(organizations.set_role(service, "", "acme", "admin"))
+
+        with mock.patch.object(client, "find", partial(client.find, scan="false", strict="true", limit="1")):
+            found = [organizations.members(service, org, role)
+                     for org, role in [("acme", None), (odd, None), (odd, "Kim's role"), ("other", None)]]
+        self.assertEqual([[user["name"] for user in users] for users in found], [["Kim"], ["Jo", "Kim"], ["Kim"], []])
+        self.assertEqual(list(found[0][0]["attributes"]), ["orgs"])
+
+    def test_a_fork_has_its_own_connections(self) -> None:
+        id, _ = new_account()
+        if not (child := os.fork()):
+            try:
+                with mock.patch("socket.create_connection", side_effect=lambda *_: os._exit(0)):
+                    client.get(id)
+            finally:
+                os._exit(1)
+        self.assertEqual(os.waitpid(child, 0)[1], 0)
 
 
-unittest.main()
+class Races(unittest.TestCase):
+    """This runs after Flows, because the node stays dead."""
+
+    def sign_up(self) -> None:
+        email = unique() + "@example.org"
+        ids = together([partial(service.sign_up, spelling, "Ada", OLD) for spelling in [email, email.upper()] * 2])
+        self.assertEqual([id for id in ids if id], [must(service.find(email))["id"]])
+
+    def sign_in(self) -> None:
+        sessions = together([partial(social.sign_in, "google", unique())] * 4)
+        self.assertEqual(len({must(owner(session)) for session in sessions}), 1)
+
+    def log_in_and_out(self) -> None:
+        id, email = new_account()
+        ended = must(service.log_in(email, OLD))
+        _, *sessions = together([partial(service.log_out, ended)] + [partial(service.log_in, email, OLD)] * 4)
+        self.assertEqual([owner(session) for session in [ended] + sessions], [None] + [id] * 4)
+
+    def lock_out(self) -> None:
+        _, email = new_account()
+        together([partial(service.log_in, email, "wrong")] * accounts.MAX_FAILURES)
+        self.assertIsNone(service.log_in(email, OLD), "a failure was not counted")
+
+    def reset(self) -> None:
+        id, email = new_account()
+        token, passwords = reset_token(email), [NEW + str(n) for n in range(3)]
+        resets: list[Callable[[], Any]] = [partial(service.finish_reset, token, password) for password in passwords]
+        results = together(resets + [partial(service.log_in, email, OLD)] * 3)
+        self.assertEqual(results[:3].count(True), 1, "the token must work once")
+        self.assertEqual([owner(session) for session in results[3:]], [None] * 3, "a session outlived the reset")
+        self.assertEqual(owner(service.log_in(email, passwords[results.index(True)])), id)
+
+    def test_while_a_node_dies(self) -> None:
+        flows = [self.sign_up, self.sign_in, self.log_in_and_out, self.lock_out, self.reset]
+        rounds, killed = 10, threading.Event()
+        warm = threading.Semaphore(0)
+
+        def repeat(flow: Callable[[], None]) -> None:
+            try:
+                for _ in range(rounds):
+                    flow()
+            finally:
+                warm.release()
+            while not killed.is_set():
+                flow()
+            for _ in range(rounds):
+                flow()
+
+        with ThreadPoolExecutor(len(flows)) as pool:
+            running = [pool.submit(repeat, flow) for flow in flows]
+            try:
+                for _ in flows:
+                    warm.acquire()
+                os.kill(int(os.environ["TEST_VICTIM"]), signal.SIGKILL)
+            finally:
+                killed.set()
+        for flow, future in zip(flows, running):
+            with self.subTest(flow.__name__):
+                future.result()
+
+
+unittest.main(warnings="ignore")  # the clients' connections stay open

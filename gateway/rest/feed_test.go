@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -325,22 +326,19 @@ func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
 	}
 }
 
-func TestTheFeedRecipeRuns(t *testing.T) {
+func TestTheMirrorExampleRuns(t *testing.T) {
 	if err := exec.Command("python3", "-c", "import sqlite3").Run(); err != nil {
 		t.Skip("needs Python with SQLite: ", err)
 	}
-	page, err := os.ReadFile("../../docs/recipes.md")
+	mirror, err := filepath.Abs("../../examples/python/mirror.py")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "\n## Follow the changes")
-	_, recipe, _ := strings.Cut(section, "```python\n")
-	recipe, _, _ = strings.Cut(recipe, "```")
 
 	r, dir := newRig(t, ample, ample/2), t.TempDir()
 	expect := func(want string) {
 		t.Helper()
-		run := exec.Command("python3", "-c", recipe)
+		run := exec.Command("python3", mirror)
 		run.Dir, run.Env = dir, append(os.Environ(), "TANDEM_GATEWAY="+r.URL)
 		if out, err := run.CombinedOutput(); err != nil || !strings.HasSuffix(string(out), want) {
 			t.Fatalf("got %s, %v; want %s", out, err, want)

@@ -1,0 +1,7 @@
+// What the examples import from Node.js. Not every package of Node.js comes with its types.
+declare module 'node:crypto' {
+  export function randomUUID(): string;
+}
+declare module 'node:process' {
+  export const env: Record<string, string | undefined>;
+}

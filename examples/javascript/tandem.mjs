@@ -1,0 +1,261 @@
+// A client for Tandem's REST API, for Node.js 18 or later. Copy this file into your program.
+//
+// Share one Tandem among all requests. It keeps its connections, and retries each write so that it executes at most
+// once. For HTTPS with your own CA, set NODE_EXTRA_CA_CERTS.
+import {randomUUID} from 'node:crypto';
+import {env} from 'node:process';
+
+/**
+ * @typedef {Record<string, any>} Json
+ * @typedef {{status: number, headers: Headers, body: string}} Reply
+ * @typedef {{key: string, stamp: string, deadline: number, mayHaveRun: boolean}} Call What all attempts share.
+ */
+
+const USERS = '/api/user';
+const STAMP_REUSE_MS = 2000; // a stamp lasts 8 s, which leaves 6 for retries
+const ATTEMPT_TIMEOUT_MS = 10000; // the gateway responds within 9 s
+
+/** Branch on `code`. After "uncertain", the write may have been executed, so read the user to find out. */
+export class TandemError extends Error {
+  /** @param {number} status @param {string} code @param {string} detail */
+  constructor(status, code, detail) {
+    super(`${code}: ${detail}`);
+    this.status = status;
+    this.code = code;
+  }
+}
+
+/**
+ * Returns text as a value or key for a filter. Untrusted text must get there in no other way.
+ * @param {string} text
+ */
+export function quote(text) {
+  return JSON.stringify(String(text));
+}
+
+/**
+ * In a path, anything else could select another route: "" would list all users.
+ * @param {unknown} text
+ */
+export function isId(text) {
+  if (typeof text !== 'string') return false;
+  return /^[A-Za-z0-9._~-]{1,128}$/.test(text) && !['count', 'changes', '.', '..'].includes(text);
+}
+
+export class Tandem {
+  /**
+   * With `withPrivate`, users include their private attributes. Retries end after `patienceMs`.
+   * @param {{url?: string, token?: string, withPrivate?: boolean, patienceMs?: number}} options
+   */
+  constructor({url = env.TANDEM_GATEWAY, token = env.TANDEM_TOKEN, withPrivate = false, patienceMs = 15000} = {}) {
+    this._url = (url || 'http://127.0.0.1:8080').replace(/\/$/, '');
+    if (!/^https?:\/\//.test(this._url)) throw new TypeError("the gateway's URL must begin with http:// or https://");
+    /** @type {Record<string, string>} */
+    this._authorization = token ? {Authorization: 'Bearer ' + token} : {};
+    this._include = withPrivate ? 'meta,private' : 'meta';
+    this._patienceMs = patienceMs;
+    this._stamp = {value: 'new', until: 0}; // the latest one, and until when to use it
+  }
+
+  /**
+   * Returns the user, or null if there is none. The id may be untrusted.
+   * @param {string} id
+   */
+  async get(id) {
+    try {
+      return userOf(await this.request('GET', `${userPath(id)}?include=${this._include}`));
+    } catch (error) {
+      if (hasCode(error, 'user_not_found')) return null;
+      throw error;
+    }
+  }
+
+  /**
+   * Yields all users that match, page by page. Build the filter with quote.
+   * @param {Record<string, string>} parameters
+   * @returns {AsyncGenerator<Json>}
+   */
+  async* find(filter = '', parameters = {}) {
+    let query = '?' + new URLSearchParams({after: '', include: this._include, ...(filter && {filter}), ...parameters});
+    while (query) {
+      const page = await this.request('GET', USERS + query);
+      for (const user of JSON.parse(page.body)) yield {attributes: {}, ...user};
+      query = page.headers.get('Link')?.match(/<[^>?]*(\?[^>]*)>; rel="next"/)?.[1] ?? '';
+    }
+  }
+
+  /** @param {Json} user */
+  async create(user) {
+    return userOf(await this.request('POST', `${USERS}?include=${this._include}`, user));
+  }
+
+  /**
+   * Applies the patch that decide(user) returns, if any, to a user that this client has read.
+   *
+   * If the user has changed meanwhile, it is read again, and decide runs again.
+   * Returns the user as the patch left it, or as decide last saw it. Returns null if it was deleted.
+   * @param {Json | null} user
+   * @param {(user: Json) => Json | null | Promise<Json | null>} decide
+   */
+  async update(user, decide) {
+    const began = performance.now();
+    while (user) {
+      const patch = await decide(user);
+      if (!patch) break;
+      try {
+        const path = `${userPath(user.id)}?include=${this._include}`;
+        return userOf(await this.request('PATCH', path, patch, {'If-Match': user.meta.etag}));
+      } catch (error) {
+        if (!hasCode(error, 'precondition_failed') || performance.now() - began > this._patienceMs) throw error;
+      }
+      await sleep(Math.random() * Math.min(performance.now() - began, 1000)); // spreads competing writers out
+      user = await this.get(user.id);
+    }
+    return user;
+  }
+
+  /**
+   * Returns whether there was such a user. The id may be untrusted.
+   * @param {string} id
+   */
+  async delete(id) {
+    try {
+      await this.request('DELETE', userPath(id));
+      return true;
+    } catch (error) {
+      if (hasCode(error, 'user_not_found')) return false;
+      throw error;
+    }
+  }
+
+  /**
+   * Runs up to 1,000 writes, each for another id, and returns their results. Check the status of each.
+   * @param {Json[]} writes
+   * @returns {Promise<Json[]>}
+   */
+  async batch(writes) {
+    const call = this._begin();
+    const results = new Map();
+    let pending = writes;
+    while (pending.length > 0) {
+      const ids = pending.map(write => write.user.id);
+      const body = pending.map(write => JSON.stringify(write)).join('\n');
+      try {
+        const reply = await this._retry(call, 'POST', USERS + '/batch', body, {'Content-Type': 'application/x-ndjson'});
+        const lines = reply.body.split('\n');
+        ids.forEach((id, i) => results.set(id, JSON.parse(lines[i])));
+      } catch (error) {
+        if (results.size === 0 || !(error instanceof TandemError)) throw error;
+        for (const id of ids) results.set(id, {status: 503, id, problem: {code: 'uncertain', detail: error.message}});
+        break;
+      }
+      pending = pending.filter(write => results.get(write.user.id).status === 503);
+      if (pending.length > 0) {
+        call.mayHaveRun = true; // so the stamp stays, and its expiry ends this loop
+        await sleep(1000);
+      }
+    }
+    return writes.map(write => results.get(write.user.id));
+  }
+
+  /**
+   * Calls any route, and throws a TandemError unless it succeeds. Put no untrusted text into the path.
+   * @param {string} method @param {string} path @param {unknown} [body] @param {Record<string, string>} [headers]
+   */
+  async request(method, path, body, headers) {
+    const json = JSON.stringify(body);
+    return this._retry(this._begin(), method, path, json, {'Content-Type': 'application/json', ...headers});
+  }
+
+  /** @returns {Call} */
+  _begin() {
+    const now = performance.now();
+    const stamp = now < this._stamp.until ? this._stamp.value : 'new';
+    return {key: randomUUID(), stamp, deadline: now + this._patienceMs, mayHaveRun: false};
+  }
+
+  /**
+   * @param {Call} call @param {string} method @param {string} path @param {string | undefined} body
+   * @param {Record<string, string>} headers
+   */
+  async _retry(call, method, path, body, headers) {
+    const isWrite = method !== 'GET' && method !== 'HEAD';
+    headers = {...headers, ...this._authorization, ...(isWrite && {'Idempotency-Key': call.key})};
+    for (;;) {
+      // Reads send a stamp too, because their responses then bring a fresh one for the next write.
+      const reply = await this._send(path, {method, body, headers: {...headers, 'Tandem-Stamp': call.stamp}});
+      if (reply.status < 300) return reply;
+      const error = errorOf(reply);
+      if (![428, 429, 502, 503, 504].includes(error.status)) throw error;
+
+      const wasRefused = [428, 429].includes(error.status) || ['unavailable', 'overloaded'].includes(error.code);
+      if (isWrite && call.stamp !== 'new' && !wasRefused) call.mayHaveRun = true;
+      const isStale = error.status === 428;
+      const isLate = performance.now() > call.deadline;
+      if (call.mayHaveRun && (isStale || isLate)) { // with a new stamp, the write could execute twice
+        throw new TandemError(503, 'uncertain', `the write may have been executed; last error: ${error.message}`);
+      }
+      if (isLate) throw error;
+
+      const fresh = reply.headers.get('Tandem-Stamp');
+      if (isStale && fresh) call.stamp = fresh;
+      else await sleep(1000 * Number(reply.headers.get('Retry-After')) || 100);
+    }
+  }
+
+  /**
+   * Makes one attempt. A failure of the network becomes a 502, as if a proxy had reported it.
+   * @param {string} path @param {RequestInit} options
+   * @returns {Promise<Reply>}
+   */
+  async _send(path, options) {
+    const sent = performance.now();
+    const timeout = new AbortController();
+    const request = new Request(this._url + path, {...options, redirect: 'manual'});
+    const timer = setTimeout(() => timeout.abort(), ATTEMPT_TIMEOUT_MS);
+    try {
+      const response = await fetch(request, {signal: timeout.signal}); // fetch keeps its connections
+      const stamp = response.headers.get('Tandem-Stamp');
+      if (stamp) this._stamp = {value: stamp, until: sent + STAMP_REUSE_MS};
+      return {status: response.status, headers: response.headers, body: await response.text()};
+    } catch (/** @type {any} */ error) {
+      const code = error.cause?.code === 'ECONNREFUSED' ? 'unavailable' : 'no_response';
+      const problem = {code, detail: `${this._url}: ${error.cause ?? error}`};
+      return {status: 502, headers: new Headers(), body: JSON.stringify(problem)};
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+/** @param {string} id */
+function userPath(id) {
+  if (!isId(id)) throw new TandemError(404, 'user_not_found', 'no user can have this id');
+  return `${USERS}/${id}`;
+}
+
+/** @param {Reply} reply @returns {Json} */
+function userOf(reply) {
+  return {attributes: {}, ...JSON.parse(reply.body)}; // the gateway omits empty attributes
+}
+
+/** @param {Reply} reply */
+function errorOf({status, body}) {
+  try {
+    const {code, detail} = JSON.parse(body);
+    if (code) return new TandemError(status, code, detail);
+  } catch {
+    // a proxy's error page
+  }
+  return new TandemError(status, 'unknown', `the status is ${status}`);
+}
+
+/** @param {unknown} error @param {string} code */
+function hasCode(error, code) {
+  return error instanceof TandemError && error.code === code;
+}
+
+/** @param {number} ms */
+function sleep(ms) {
+  return new Promise(resolve => setTimeout(resolve, ms));
+}

@@ -1,0 +1,19 @@
+"""Shows each call of tandem.py. It leaves one user behind."""
+import uuid
+
+from tandem import Tandem, quote
+
+tandem = Tandem()
+id = str(uuid.uuid4())
+
+ada = tandem.create({"id": id, "name": "Ada", "email": f"{id}@example.org", "group": 7})
+tandem.update(ada, lambda user: {"name": user["name"] + " King"})
+print(tandem.get(id))
+
+guests = [{"id": f"{id}.{n}", "name": "Guest", "email": "", "group": 7} for n in range(3)]
+results = tandem.batch([{"op": "create", "user": guest} for guest in guests])
+print([result["status"] for result in results])
+
+for user in tandem.find(f"starts_with(id, {quote(id + '.')})"):
+    tandem.delete(user["id"])
+print(sum(1 for user in tandem.find()), "users")

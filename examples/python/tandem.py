@@ -1,0 +1,239 @@
+"""A client for Tandem's REST API, for Python 3.10 or later. Copy this file into your program.
+
+Share one Tandem among all threads. It keeps its connections, and retries each write so that it executes at most once.
+For HTTPS with your own CA, set SSL_CERT_FILE.
+"""
+import http.client
+import json
+import os
+import random
+import re
+import time
+import uuid
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from email.message import Message
+from typing import Any
+from urllib.parse import urlencode, urljoin, urlsplit
+
+Json = dict[str, Any]
+
+USERS = "/api/user"
+STAMP_REUSE = 2  # seconds; a stamp lasts 8, which leaves 6 for retries
+SOCKET_TIMEOUT = 10  # seconds; the gateway responds within 9
+
+
+class TandemError(Exception):
+    """Branch on `code`. After "uncertain", the write may have been executed, so read the user to find out."""
+
+    def __init__(self, status: int, code: str, detail: str) -> None:
+        super().__init__(status, code, detail)
+        self.status, self.code, self.detail = status, code, detail
+
+    def __str__(self) -> str:
+        return f"{self.code}: {self.detail}"
+
+
+def quote(text: str) -> str:
+    """Returns text as a value or key for a filter. Untrusted text must get there in no other way."""
+    return json.dumps(text, ensure_ascii=False)
+
+
+def is_id(text: str) -> bool:
+    """In a path, anything else could select another route: "" would list all users."""
+    return bool(re.fullmatch(r"[A-Za-z0-9._~-]{1,128}", text)) and text not in ("count", "changes", ".", "..")
+
+
+@dataclass
+class Response:
+    status: int
+    headers: Message
+    body: bytes
+
+    def json(self) -> Any:
+        return json.loads(self.body)
+
+
+@dataclass
+class _Call:
+    """What all attempts at one request share."""
+    key: str
+    stamp: str
+    deadline: float
+    may_have_run: bool = False
+
+
+class Tandem:
+    def __init__(self, url: str = "", token: str = "", *, private: bool = False, patience: float = 15) -> None:
+        """With `private`, users include their private attributes. Retries end after `patience` seconds."""
+        self._url = urlsplit(url or os.environ.get("TANDEM_GATEWAY") or "http://127.0.0.1:8080")
+        if self._url.scheme not in ("http", "https"):
+            raise ValueError("the gateway's URL must begin with http:// or https://")
+        token = token or os.environ.get("TANDEM_TOKEN", "")
+        self._authorization = {"Authorization": "Bearer " + token} if token else {}
+        self.private = private
+        self._include = "meta,private" if private else "meta"
+        self._patience = patience
+        self._stamp = ("new", 0.0)  # the latest one, and until when to use it
+        self._idle: dict[int, list[http.client.HTTPConnection]] = {}  # by process: a fork must not share connections
+
+    def get(self, id: str) -> Json | None:
+        """Returns the user, if there is one. The id may be untrusted."""
+        try:
+            return _user(self.request("GET", self._path(id)).json())
+        except TandemError as error:
+            if error.code == "user_not_found":
+                return None
+            raise
+
+    def find(self, filter: str = "", **parameters: str) -> Iterator[Json]:
+        """Yields all users that match, page by page. Build the filter with quote."""
+        query = {"after": "", "include": self._include} | ({"filter": filter} if filter else {}) | parameters
+        path = f"{USERS}?{urlencode(query)}"
+        while path:
+            page = self.request("GET", path)
+            yield from map(_user, page.json())
+            link = re.search(r'<([^>]*)>; rel="next"', page.headers.get("Link", ""))
+            path = urljoin(path, link[1]) if link else ""
+
+    def create(self, user: Json) -> Json:
+        return _user(self.request("POST", f"{USERS}?include={self._include}", user).json())
+
+    def update(self, user: Json, decide: Callable[[Json], Json | None]) -> Json | None:
+        """Applies the patch that decide(user) returns, if any, to a user that this client has read.
+
+        If the user has changed meanwhile, it is read again, and decide runs again.
+        Returns the user as the patch left it, or as decide last saw it. Returns None if it was deleted.
+        """
+        began = time.monotonic()
+        while patch := decide(user):
+            try:
+                condition = {"If-Match": user["meta"]["etag"]}
+                return _user(self.request("PATCH", self._path(user["id"]), patch, condition).json())
+            except TandemError as error:
+                waited = time.monotonic() - began
+                if error.code != "precondition_failed" or waited > self._patience:
+                    raise
+            time.sleep(random.uniform(0, min(waited, 1)))  # spreads competing writers out
+            if not (current := self.get(user["id"])):
+                return None
+            user = current
+        return user
+
+    def delete(self, id: str) -> bool:
+        """Returns whether there was such a user. The id may be untrusted."""
+        try:
+            self.request("DELETE", _user_path(id))
+            return True
+        except TandemError as error:
+            if error.code == "user_not_found":
+                return False
+            raise
+
+    def batch(self, writes: list[Json]) -> list[Json]:
+        """Runs up to 1,000 writes, each for another id, and returns their results. Check the status of each."""
+        call, pending = self._begin(), writes
+        results: dict[str, Json] = {}
+        while pending:
+            ids = [write["user"]["id"] for write in pending]
+            body = "\n".join(map(json.dumps, pending)).encode()
+            try:
+                response = self._retry(call, "POST", USERS + "/batch", body, {"Content-Type": "application/x-ndjson"})
+            except TandemError as error:
+                if not results:
+                    raise
+                problem = {"code": "uncertain", "detail": error.detail}
+                results |= {id: {"status": 503, "id": id, "problem": problem} for id in ids}
+                break
+            results |= zip(ids, map(json.loads, response.body.splitlines()), strict=True)
+            if pending := [write for id, write in zip(ids, pending) if results[id]["status"] == 503]:
+                call.may_have_run = True  # so the stamp stays, and its expiry ends this loop
+                time.sleep(1)
+        return [results[write["user"]["id"]] for write in writes]
+
+    def request(self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None) -> Response:
+        """Calls any route, and raises TandemError unless it succeeds. Put no untrusted text into the path."""
+        data = None if body is None else json.dumps(body).encode()
+        return self._retry(self._begin(), method, path, data, {"Content-Type": "application/json"} | (headers or {}))
+
+    def close(self) -> None:
+        """Closes the idle connections. The client stays usable."""
+        for connection in self._idle.pop(os.getpid(), []):
+            connection.close()
+
+    def _path(self, id: str) -> str:
+        return f"{_user_path(id)}?include={self._include}"
+
+    def _begin(self) -> _Call:
+        (stamp, until), now = self._stamp, time.monotonic()
+        return _Call(str(uuid.uuid4()), stamp if now < until else "new", now + self._patience)
+
+    def _retry(self, call: _Call, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Response:
+        is_write = method not in ("GET", "HEAD")
+        headers = headers | self._authorization | ({"Idempotency-Key": call.key} if is_write else {})
+        while True:
+            # Reads send a stamp too, because their responses then bring a fresh one for the next write.
+            response = self._send(method, path, body, headers | {"Tandem-Stamp": call.stamp})
+            if response.status < 300:
+                return response
+            error = _error(response)
+            if error.status not in (428, 429, 502, 503, 504):
+                raise error
+
+            was_refused = error.status in (428, 429) or error.code in ("unavailable", "overloaded")
+            if is_write and call.stamp != "new" and not was_refused:
+                call.may_have_run = True
+            is_stale, is_late = error.status == 428, time.monotonic() > call.deadline
+            if call.may_have_run and (is_stale or is_late):  # with a new stamp, the write could execute twice
+                raise TandemError(503, "uncertain", f"the write may have been executed; last error: {error}")
+            if is_late:
+                raise error
+
+            if is_stale and "Tandem-Stamp" in response.headers:
+                call.stamp = response.headers["Tandem-Stamp"]
+            else:
+                pause = response.headers.get("Retry-After", "")
+                time.sleep(int(pause) if pause.isdecimal() else 0.1)
+
+    def _send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Response:
+        """Makes one attempt. A failure of the network becomes a 502, as if a proxy had reported it."""
+        try:
+            connection = self._idle[os.getpid()].pop()  # atomic, so no other thread gets this connection
+        except LookupError:
+            connect = http.client.HTTPSConnection if self._url.scheme == "https" else http.client.HTTPConnection
+            connection = connect(self._url.netloc, timeout=SOCKET_TIMEOUT)
+
+        sent = time.monotonic()
+        try:
+            connection.request(method, self._url.path.rstrip("/") + path, body, headers)
+            received = connection.getresponse()
+            response = Response(received.status, received.headers, received.read())
+        except (OSError, http.client.HTTPException) as error:
+            connection.close()
+            self.close()  # the idle ones are probably broken too
+            code = "unavailable" if isinstance(error, ConnectionRefusedError) else "no_response"
+            problem = {"code": code, "detail": f"{self._url.netloc}: {error}"}
+            return Response(502, Message(), json.dumps(problem).encode())
+
+        self._idle.setdefault(os.getpid(), []).append(connection)
+        if stamp := response.headers.get("Tandem-Stamp"):
+            self._stamp = (stamp, sent + STAMP_REUSE)
+        return response
+
+
+def _user_path(id: str) -> str:
+    if not is_id(id):
+        raise TandemError(404, "user_not_found", "no user can have this id")
+    return f"{USERS}/{id}"
+
+
+def _user(user: Json) -> Json:
+    return {"attributes": {}, **user}  # the gateway omits empty attributes
+
+
+def _error(response: Response) -> TandemError:
+    try:
+        problem = response.json()
+        return TandemError(response.status, problem["code"], problem["detail"])
+    except (ValueError, LookupError, TypeError):  # a proxy's error page
+        return TandemError(response.status, "unknown", f"the status is {response.status}")
