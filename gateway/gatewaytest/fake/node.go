@@ -72,7 +72,9 @@ func (n *Node) Listen(t testing.TB, address string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.Listener = listener
+	n.Mutex.Lock()
+	n.Listener, n.Gone = listener, false
+	n.Mutex.Unlock()
 
 	go func() {
 		for {
@@ -82,6 +84,9 @@ func (n *Node) Listen(t testing.TB, address string) {
 			}
 			n.Mutex.Lock()
 			n.Open = append(n.Open, conn)
+			if n.Gone { // Stop came between Accept and the lock, and so has missed this connection
+				conn.Close()
+			}
 			n.Mutex.Unlock()
 			go n.Serve(conn)
 		}
