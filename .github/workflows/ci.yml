@@ -39,6 +39,19 @@ jobs:
       - name: All checks
         run: .ci/run
 
+  newest-go:
+    # The other jobs use the oldest Go that go.mod allows.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          check-latest: true
+      - name: Unit tests and smoke test
+        run: make test-deps test FULL=1
+
   containers:
     # A container has no Docker engine, so .ci/run leaves these out there. Here the runner has Ubuntu's RocksDB, and
     # the images have Debian 13's.

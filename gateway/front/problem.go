@@ -93,7 +93,7 @@ func (c problemConn) Write(b []byte) (int, error) {
 	if _, err := c.Conn.Write(out.Bytes()); err != nil {
 		return 0, err
 	}
-	discard(c.Conn, c.Conn, time.Now()) // net/http closes the connection next; see Linger
+	_ = discard(c.Conn, c.Conn, time.Now()) // net/http closes the connection next; see Linger
 
 	return len(b), nil // report the length of the original response, as net/http expects
 }
@@ -130,5 +130,5 @@ func rejectPlainHTTP(err error) {
 	p := api.EncodeProblem(api.CodeMalformed, "expected HTTPS at this port, found HTTP", nil)
 	fmt.Fprintf(plain.Conn, "HTTP/1.1 400 Bad Request\r\nContent-Type: application/problem+json\r\n"+
 		"Connection: close\r\nContent-Length: %d\r\n\r\n%s", len(p), p)
-	discard(plain.Conn, plain.Conn, time.Now())
+	_ = discard(plain.Conn, plain.Conn, time.Now())
 }

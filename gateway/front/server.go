@@ -3,6 +3,7 @@ package front
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -123,11 +124,18 @@ func Drain(draining chan<- struct{}, period time.Duration, first os.Signal, sign
 
 // NewHTTPServer returns a server with a timeout on everything that a client can make it wait for.
 func NewHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
-	return &http.Server{Handler: Linger(handler),
+	return &http.Server{Handler: Linger(handler), ConnContext: withConn,
 		ReadHeaderTimeout: readTimeout, ReadTimeout: readTimeout, WriteTimeout: WriteTimeout,
 		IdleTimeout:    idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes, DisableGeneralOptionsHandler: true,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
+}
+
+// connKey is the key of a request's connection in its context.
+type connKey struct{}
+
+func withConn(ctx context.Context, conn net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, conn)
 }
 
 // Linger is middleware that discards the unread body of a connection's last request. Otherwise net/http would close the
@@ -140,10 +148,19 @@ func Linger(handler http.Handler) http.Handler {
 		handler.ServeHTTP(w, r)
 
 		isLast := r.Close || IsLast(w.Header())
-		if isLast && r.ContentLength != 0 && r.ProtoMajor == 1 {
-			control := http.NewResponseController(w)
-			_ = control.Flush() // fails only if the client is gone
-			discard(r.Body, control, began)
+		if !isLast || r.ContentLength == 0 || r.ProtoMajor > 1 {
+			return
+		}
+
+		control := http.NewResponseController(w)
+		_ = control.Flush() // fails only if the client is gone
+		err := discard(r.Body, control, began)
+
+		// From Go 1.27, net/http closes a body that it has not asked for with "100 Continue". But a client may send
+		// that body without waiting (RFC 9110, section 10.1.1).
+		conn, hasConn := r.Context().Value(connKey{}).(net.Conn)
+		if hasConn && errors.Is(err, http.ErrBodyReadAfterClose) {
+			_ = discard(conn, conn, began)
 		}
 	})
 }
@@ -154,17 +171,20 @@ const (
 	maxLingerPause = time.Second
 )
 
-// discard reads the rest of a request that has had its response, for as long as the client keeps sending.
-func discard(rest io.Reader, conn interface{ SetReadDeadline(time.Time) error }, began time.Time) {
+// discard reads the rest of a request that has had its response, for as long as the client keeps sending. It returns
+// the error that ended the reading, if any.
+func discard(rest io.Reader, conn interface{ SetReadDeadline(time.Time) error }, began time.Time) error {
 	buffer := make([]byte, 16<<10)
 	for read := 0; read < maxLingerBytes; {
 		_ = conn.SetReadDeadline(time.Now().Add(min(maxLingerPause, readTimeout-time.Since(began))))
 		n, err := rest.Read(buffer)
 		if err != nil {
-			return
+			return err
 		}
 		read += n
 	}
+
+	return nil
 }
 
 // maxHeaderBytes limits a request's headers; net/http allows 4 KiB more than this.
