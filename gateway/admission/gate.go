@@ -97,6 +97,7 @@ func Snapshot(g *Gate) admit.Gate {
 type Pass struct {
 	Ticket   admit.Ticket // without its Patience, if the gate was overloaded
 	Decision admit.Decision
+	HasLeft  bool  // the work was not started because its request was canceled in the queue
 	Started  int64 // when the work started, in ns on the boot-time clock; 0 if it is not running
 	reply    chan decision
 }
@@ -117,9 +118,11 @@ func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 		t.Patience = 0
 	}
 
+	hasLeft := false
 	if d.verdict == admit.Wait {
 		queued := d.at
 		d.verdict = awaitTurn(g, t, p.reply, time.Duration(d.startBy-host.Clock()), r)
+		hasLeft = d.verdict != admit.Start && r.Context().Err() != nil
 		d.at = host.Clock()
 		g.metrics.queueTimes[t.Class].Observe(time.Duration(d.at - queued).Seconds())
 	}
@@ -135,13 +138,15 @@ func Enter(g *Gate, p *Pass, t admit.Ticket, r *http.Request) bool {
 		}
 	}
 
-	*p = Pass{Ticket: t, Decision: d.verdict, reply: p.reply}
+	*p = Pass{Ticket: t, Decision: d.verdict, HasLeft: hasLeft, reply: p.reply}
 	if d.verdict == admit.Start {
 		p.Started = d.at
 		return true
 	}
 
-	countRejection(g, t.Class, d.verdict)
+	if !hasLeft {
+		countRejection(g, t.Class, d.verdict)
+	}
 
 	return false
 }

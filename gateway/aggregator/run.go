@@ -15,6 +15,7 @@ import (
 	"tandem/gateway/aggregator/snapshot"
 	"tandem/gateway/api"
 	"tandem/gateway/forward"
+	"tandem/gateway/front"
 	shared "tandem/gateway/metrics"
 	"tandem/shard"
 	"tandem/wire/certs"
@@ -126,8 +127,8 @@ func restore(store snapshot.Store, saveEvery int, m metrics, log *slog.Logger) f
 
 // serve serves HTTP in the background, until the server is closed.
 func serve(listener net.Listener, routes http.Handler) *http.Server {
-	server := &http.Server{Handler: routes, ReadHeaderTimeout: headerTimeout, WriteTimeout: writeTimeout,
-		IdleTimeout: idleTimeout}
+	server := &http.Server{Handler: front.AllowHalfClose(routes), ReadHeaderTimeout: headerTimeout,
+		WriteTimeout: writeTimeout, IdleTimeout: idleTimeout}
 	go func() { _ = server.Serve(listener) }() // Serve retries after a temporary error, such as too many open files
 
 	return server

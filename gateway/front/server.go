@@ -124,7 +124,7 @@ func Drain(draining chan<- struct{}, period time.Duration, first os.Signal, sign
 
 // NewHTTPServer returns a server with a timeout on everything that a client can make it wait for.
 func NewHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
-	return &http.Server{Handler: Linger(handler), ConnContext: withConn,
+	return &http.Server{Handler: Linger(AllowHalfClose(handler)), ConnContext: withConn,
 		ReadHeaderTimeout: readTimeout, ReadTimeout: readTimeout, WriteTimeout: WriteTimeout,
 		IdleTimeout:    idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes, DisableGeneralOptionsHandler: true,

@@ -204,8 +204,8 @@ func TestDisconnectedClientLeavesTheQueue(t *testing.T) {
 	if got := <-status; got != 503 {
 		t.Errorf("status %d", got)
 	}
-	r.mustShow(`tandem_limited_total{limit="large"} 1`, `tandem_admission_queued{class="large"} 0`,
-		`tandem_admission_rejected_total{class="large",reason="expired"} 1`)
+	r.mustShow(`tandem_admission_queued{class="large"} 0`, `tandem_requests_total{operation="create",status="499"} 1`,
+		`tandem_admission_rejected_total{class="large",reason="expired"} 0`)
 }
 
 // The rejection of a retry that immediately follows another rejection is delayed until the gateway has spare capacity,

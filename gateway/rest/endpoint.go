@@ -20,7 +20,9 @@ const quickRequest = 10 * time.Millisecond
 
 // handlerStatuses must list every status that a handler can return, because newEndpoint creates the request counters
 // for these statuses in advance.
-var handlerStatuses = [...]int{200, 201, 204, 304, 400, 403, 404, 405, 408, 409, 412, 413, 415, 422, 428, 500, 503}
+var handlerStatuses = [...]int{
+	200, 201, 204, 304, 400, 403, 404, 405, 408, 409, 412, 413, 415, 422, 428, statusAbandoned, 500, 503,
+}
 
 // endpoint holds what the steps around a handler need to know about its route.
 type endpoint struct {
@@ -120,7 +122,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		}
 		if service.Traces != nil {
 			recordTrace(service.Traces, r, tracedRequest{Operation: operation, ID: id, Start: start,
-				Status: resp.status, NodesTouched: resp.nodesTouched, Detail: resp.detail, Timing: resp.timing})
+				Status: recordedStatus(&resp), NodesTouched: resp.nodesTouched, Detail: resp.detail, Timing: resp.timing})
 		}
 
 		if resp.reservation != nil { // writeResponse has sent only the head
@@ -176,7 +178,7 @@ func countRequest(service *Service, e *endpoint, c *call, resp *response, elapse
 		service.Metrics.Scans.Observe(seconds)
 	}
 	e.nodesTouched.Observe(float64(resp.nodesTouched))
-	e.requests[resp.status].Inc()
+	e.requests[recordedStatus(resp)].Inc()
 }
 
 // newStreamEndpoint validates a request's query and preconditions, then calls a handler that writes its own response.

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
+	"tandem/gateway/front"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/router"
 	"tandem/shard/admit"
@@ -110,6 +112,77 @@ func mustHaveSentNoWrite(r *rig) {
 	if writes := writesSeen(r); len(writes) > 0 {
 		r.T.Errorf("sent the write %+v", writes[0].Record)
 	}
+}
+
+// The nodes never serve these requests, so each can end only because its client seems to have left.
+func TestAHalfClosedRequestGetsItsTimeAndBlamesNobody(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		target, body string
+		fullQueues   []admit.Class
+		counted      string
+	}{
+		"a scan":         {"GET " + countJoses, "", nil, `operation="count",status="499"`},
+		"a write":        {"POST /api/user", ada, nil, `operation="create",status="499"`},
+		"a batch":        {"POST /api/user/batch", deleteLine, nil, `operation="batch",status="200"`},
+		"a queued batch": {"POST /api/user/batch", deleteLine, []admit.Class{admit.Lines}, `operation="batch",status="200"`},
+	} {
+		for _, version := range []string{"1.1", "1.0"} { // the front serves the first, and net/http the second
+			if c.fullQueues != nil && version == "1.1" {
+				continue // on the fast path, a request stays queued
+			}
+
+			t.Run(name+" in HTTP "+version, func(t *testing.T) {
+				t.Parallel()
+				r := newPatientRig(t, 0)
+				if c.body == "" {
+					r.scanForever()
+				} else {
+					r.hookAll(lackLease)
+				}
+				for _, class := range c.fullQueues {
+					defer r.occupy(class)()
+				}
+
+				began := time.Now()
+				body := askHalfClosed(r, fmt.Sprintf("%s HTTP/%s\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s", c.target,
+					version, len(c.body), c.body))
+				if !hasCode(body, api.CodeUnavailable) && !hasCode(body, api.CodeUncertain) ||
+					!strings.Contains(body, "the client had closed its side") {
+					t.Errorf("got %s", body)
+				}
+				if took := time.Since(began); took < front.HalfCloseGrace/2 { // the kernel's clock is coarse
+					t.Errorf("gave up after %v", took)
+				}
+
+				counted := "tandem_requests_total{" + c.counted + "} 1\n"
+				if !fake.Eventually(func() bool { return strings.Contains(r.Do("GET", "/metrics", "").Body, counted) }) {
+					t.Errorf("the metrics lack %s", counted)
+				}
+			})
+		}
+	}
+}
+
+// askHalfClosed sends a request, closes the sending side as "nc -N" does, and returns the response's body.
+func askHalfClosed(r *rig, request string) string {
+	r.T.Helper()
+	conn, err := net.Dial("tcp", strings.TrimPrefix(r.URL, "http://"))
+	if err != nil {
+		r.T.Fatal(err)
+	}
+	defer conn.Close()
+
+	_ = conn.SetDeadline(time.Now().Add(fake.Patience))
+	fmt.Fprint(conn, request)
+	_ = conn.(*net.TCPConn).CloseWrite()
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		r.T.Fatal(err)
+	}
+	body, _ := io.ReadAll(response.Body)
+
+	return string(body)
 }
 
 // In HTTP/1, the client may only have closed its side. A canceled stream of HTTP/2 leaves no doubt.

@@ -180,6 +180,8 @@ func queryResponse(service *Service, c *call, q *api.ListQuery, job *router.Job,
 	switch {
 	case errors.Is(job.Err, router.ErrScanRefused):
 		resp = problem(api.CodeScanRefused, api.RefusedScan(result.Scan))
+	case job.Err != nil && host.IsClosed(job.Cancel):
+		resp = *clientLeft
 	case job.Err != nil:
 		resp = queryProblem(c, q, job.Err)
 	case q.Search.Count:

@@ -27,6 +27,11 @@ func outcomeResponse(id string, op *router.Operation, success int, include api.I
 		return problem(api.CodeNeedsUpgrade, outcome.Err.Error(),
 			api.FieldError{Field: field, Detail: api.InactiveDetail})
 	}
+	if errors.Is(outcome.Err, router.ErrAbandoned) {
+		resp = *abandoned(outcome.UncertainAttempts)
+		resp.timing = outcome.Timing
+		return resp
+	}
 	if outcome.Err != nil {
 		// A write that one attempt found unsupported may have succeeded in another. Only a retry can tell.
 		code := api.CodeUnavailable

@@ -29,11 +29,11 @@ func timingIfSlow(service *Service, c *call) *router.Timing {
 // logRequest logs a request that failed or was slow, with a breakdown of its time. Failures and slow requests have
 // separate rate limits in the log.
 func logRequest(service *Service, r *http.Request, requestID string, resp *response) {
-	timing := resp.timing
+	timing, status := resp.timing, recordedStatus(resp)
 
 	var message string
 	switch {
-	case resp.status >= http.StatusInternalServerError:
+	case status >= http.StatusInternalServerError:
 		if !service.failureLog.Allow() {
 			return
 		}
@@ -44,7 +44,7 @@ func logRequest(service *Service, r *http.Request, requestID string, resp *respo
 		return
 	}
 
-	attrs := []any{"method", r.Method, "path", r.URL.Path, "status", resp.status, "request", requestID}
+	attrs := []any{"method", r.Method, "path", r.URL.Path, "status", status, "request", requestID}
 	if resp.detail != "" {
 		attrs = append(attrs, "reason", resp.detail)
 	}

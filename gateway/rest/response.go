@@ -60,6 +60,7 @@ type response struct {
 	timing       *router.Timing // nil unless the request was slow, failed or is traced
 	reservation  *reservation   // buffer space to release once the body is written; nil if none is reserved
 
+	abandoned bool // see statusAbandoned
 	gzipped   bool
 	minimal   bool // the body was omitted because the client sent Prefer: return=minimal
 	private   bool // see call.private; no cache may keep the response

@@ -72,7 +72,7 @@ func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool, m
 		Router: nodes, Monitor: admin.StartMonitor(nodes, nil, certs.Source{}, "", m, &gate.LateAt, log), Gate: gate, Intake: intake,
 		Draining: make(chan struct{}), Metrics: m, Log: log})
 	handler, stopping := Routes(r.service), make(chan struct{})
-	server := httptest.NewUnstartedServer(front.Linger(handler))
+	server := httptest.NewUnstartedServer(front.NewHTTPServer(handler, log).Handler)
 	server.Listener = frontUnlessByLibrary(t, handler, admission.Listener{Listener: server.Listener}, stopping)
 	server.Start()
 	r.URL = server.URL

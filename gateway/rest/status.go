@@ -30,10 +30,10 @@ func serveStatus(service *Service, c *call) response {
 	case overview := <-overviews:
 		return response{status: http.StatusOK, body: overview}
 	case <-c.req.Context().Done():
+		return *clientLeft
 	case <-time.After(overviewTimeout):
+		return problem(api.CodeUnavailable, "timed out waiting for the nodes to report their status")
 	}
-
-	return problem(api.CodeUnavailable, "timed out waiting for the nodes to report their status")
 }
 
 // eventsHandler returns the handler of GET /status/events, which streams each new overview as a server-sent event.

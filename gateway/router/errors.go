@@ -23,6 +23,9 @@ var (
 	ErrRejected = errors.New("a node rejected the request")
 )
 
+// ErrAbandoned is a class of ErrDeadline: the deadline was brought forward because of Wave.HasLeft.
+var ErrAbandoned = errors.New("abandoned")
+
 // ErrUnsupported is a class of ErrRejected: the write needs a protocol version that is not active (rule R66).
 var ErrUnsupported = errors.New("unsupported")
 
