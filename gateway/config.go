@@ -48,6 +48,7 @@ type config struct {
 	TrustedProxies    []string         `name:"trusted-proxies" help:"Comma-separated networks or addresses of proxies whose X-Forwarded-For names the client, for the audit log and client limits. The default is none." placeholder:"CIDR"`
 	SlowRequest       time.Duration    `name:"slow-request" help:"Log requests that take longer than this, with a breakdown of their time." default:"200ms"`
 	Drain             time.Duration    `help:"How long to keep serving after SIGTERM while /readyz fails, so that load balancers can move traffic to other gateways." default:"5s"`
+	ConsoleURL        string           `name:"console-url" help:"URL at which people reach this gateway, as through a container's published port. It is only logged, at the start." placeholder:"URL"`
 	Health            bool             `help:"Query /readyz of the gateway at --listen, and exit with 0 if it is ready or 1 if not." env:"-"`
 	Version           proc.VersionFlag `help:"Print the version and exit." env:"-"`
 
