@@ -20,6 +20,7 @@ x-secured-aggregator: &aggregator
     TANDEM_CERTS: /certs
     TANDEM_GATEWAY: https://gateway:8080
     TANDEM_CA: /certs/ca.crt
+    TANDEM_TOKEN: ${TANDEM_TOKEN:-} # an aggregator accepts a token only with TLS
   volumes:
     - certs-gateway:/certs:ro
 
@@ -63,6 +64,7 @@ services:
       TANDEM_CERTS: /certs
       TANDEM_HTTPS_CERT: /https/tls.crt
       TANDEM_HTTPS_KEY: /https/tls.key
+      TANDEM_CONSOLE_URL: https://localhost:${TANDEM_HTTP_PORT:-8080}/
       # For "docker compose exec gateway tandem".
       TANDEM_GATEWAY: https://gateway:8080
       TANDEM_CA: /certs/ca.crt

@@ -6,6 +6,8 @@
 #   TANDEM_SHARDS               24      number of shards; fixed at the first start
 #   TANDEM_INDEXES              email   indexes that a new cluster starts with, such as email:unique,created; empty for none
 #   TANDEM_HEAL_AFTER           30m     when a dead node's replicas are rebuilt on the others, or never
+#   TANDEM_TOKENS                       path of a token file, such as ./tokens; the gateway then requires tokens
+#   TANDEM_TOKEN                        the token that commands in the containers send; see docs/compose.md
 #   TANDEM_PROMETHEUS_PORT      9090    host port in the observability profile
 #   TANDEM_GRAFANA_PORT         3000    host port in the observability profile
 #   TANDEM_MONITOR_TOKEN_FILE           path of a file with a monitor token for Prometheus, if the gateway needs one
@@ -121,8 +123,17 @@ services:
       TANDEM_LISTEN: 0.0.0.0:8080
       TANDEM_COLOCATED: 4
       TANDEM_AGGREGATORS: ${TANDEM_AGGREGATORS:-}
+      TANDEM_CONSOLE_URL: http://localhost:${TANDEM_HTTP_PORT:-8080}/
+      TANDEM_TOKENS: ${TANDEM_TOKENS:-}
+      TANDEM_TOKEN: ${TANDEM_TOKEN:-} # for "docker compose exec gateway tandem"
     volumes:
       - backups:/backups # docker compose exec gateway tandem backup /backups/NAME
+      # The token file has the same path as on the host, relative to the working directory /, so that one variable both
+      # names it and turns tokens on. docker-compose 1.29 has no ${VARIABLE:+text}.
+      - type: bind
+        source: ${TANDEM_TOKENS:-/dev/null}
+        target: /${TANDEM_TOKENS:-no-tokens}
+        read_only: true
     healthcheck:
       test: ["CMD", "gateway", "--health"]
       interval: 3s
@@ -145,6 +156,8 @@ services:
     depends_on:
       gateway:
         condition: service_healthy
+    environment:
+      TANDEM_BENCH_TOKEN: ${TANDEM_TOKEN:-}
     command: ["run", "--target", "http://gateway:8080", "--out", "/results"]
     volumes:
       - results:/results
