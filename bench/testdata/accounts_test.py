@@ -68,12 +68,12 @@ def set_up() -> tuple[Accounts, providers.Providers]:
     expect.assertRaises(NotSetUp, Accounts, client, "1")
     program("setup")
     expect.assertRaises(ValueError, Accounts, Tandem(), "1")
-    service = Accounts(client, "1")
 
-    expect.assertRaises(NotSetUp, providers.Providers, service)
+    expect.assertRaises(NotSetUp, providers.Providers, Accounts(client, "1"))
     for line in f"{providers.__doc__}{organizations.__doc__}".splitlines():
         if line.startswith("    tandem "):
             command(*shlex.split(line)[1:])
+    service = Accounts(client, "1")
     return service, providers.Providers(service)
 
 
@@ -199,6 +199,7 @@ class Flows(unittest.TestCase):
         self.assertIsNone(service.begin_reset("unknown@example.org"))
         session = must(service.log_in(email, OLD))
         social.link(session, "github", id)
+        self.assertEqual(must(service.check_session(session))["attributes"], {})
         address, token = must(service.begin_reset(email.upper()))
         self.assertEqual(address, email)
         self.assertIsNone(owner(token))

@@ -39,7 +39,7 @@ from tandem import USERS, Json, Tandem, TandemError, quote
 # objects: {"sessions": {}} would end nothing.
 Entry = list[str | int]
 
-PRIVATE = ("password", "sessions", "reset", "failures", "login_blocked")
+PRIVATE = {"password", "sessions", "reset", "failures", "login_blocked"}
 ROUNDS = 600_000
 MIN_PASSWORD = 8  # characters
 MAX_SESSIONS = 20  # a further login ends the oldest
@@ -64,6 +64,7 @@ class Accounts:
         if not is_set_up(tandem, PRIVATE, 'email="a"'):
             raise NotSetUp("the cluster is not set up for accounts; run: python3 accounts.py setup")
         self.tandem, self.era = tandem, era
+        self.hidden = private_keys(tandem)  # an import may have added more than ours
 
     def sign_up(self, email: str, name: str, password: str) -> str | None:
         """Returns the new account's id, or None if the email is taken."""
@@ -95,9 +96,9 @@ class Accounts:
         return token if self.holds(self.update(found, decide), "sessions", token) else None
 
     def check_session(self, token: str) -> Json | None:
-        """Returns the session's user, without the secrets. It costs one read."""
+        """Returns the session's user, without the attributes that were private at the start. It costs one read."""
         user = self.owner(token, "sessions")
-        return profile(user) if user and not is_blocked(user) else None
+        return without(user, self.hidden) if user and not is_blocked(user) else None
 
     def log_out(self, token: str, everywhere: bool = False) -> None:
         def decide(user: Json) -> Json | None:
@@ -219,13 +220,13 @@ def is_email(text: str) -> bool:
     return "@" in text and text.isprintable() and len(text.encode()) <= 254
 
 
-def profile(user: Json) -> Json:
-    attributes = {key: value for key, value in user["attributes"].items() if key not in PRIVATE}
+def without(user: Json, keys: set[str]) -> Json:
+    attributes = {key: value for key, value in user["attributes"].items() if key not in keys}
     return {key: user[key] for key in ("id", "name", "email", "group")} | {"attributes": attributes}
 
 
 def profile_size(user: Json) -> int:
-    return len(json.dumps(profile(user), ensure_ascii=False).encode())
+    return len(json.dumps(without(user, PRIVATE), ensure_ascii=False).encode())
 
 
 def merged(user: Json, patch: Json) -> Json:
@@ -261,9 +262,13 @@ def verify_password(password: str, stored: str | None) -> bool:
     return secrets.compare_digest(hash_password(password, int(parts[1]), parts[2]).encode(), parts[0].encode())
 
 
-def is_set_up(tandem: Tandem, private: tuple[str, ...], lookup: str) -> bool:
+def private_keys(tandem: Tandem) -> set[str]:
+    return set(tandem.request("GET", "/admin/private").json()["keys"])
+
+
+def is_set_up(tandem: Tandem, private: set[str], lookup: str) -> bool:
     """Reports whether the attributes are private, and a verified unique constraint serves the filter `lookup`."""
-    if not set(private) <= set(tandem.request("GET", "/admin/private").json()["keys"]):
+    if not private <= private_keys(tandem):
         return False
     try:
         response = tandem.request("GET", f"{USERS}?{urlencode({'filter': lookup, 'scan': 'false'})}")
@@ -275,15 +280,15 @@ def is_set_up(tandem: Tandem, private: tuple[str, ...], lookup: str) -> bool:
 
 
 def set_up(tandem: Tandem) -> None:
-    for key in PRIVATE:
+    for key in sorted(PRIVATE):
         tandem.request("PUT", "/admin/private/" + key)
-    tandem.request("PUT", "/admin/unique/email+ignore-case")
+    revision = tandem.request("PUT", "/admin/unique/email+ignore-case").json()["revision"]
     while not is_set_up(tandem, PRIVATE, 'email="a"'):  # the nodes are checking the existing users
         time.sleep(0.5)
-        for constraint in tandem.request("GET", "/admin/indexes").json()["unique"]:
-            if constraint["field"] == "email+ignore-case" and constraint["state"] == "conflicts":
-                raise NotSetUp("some users share an email; list them with: tandem index create email --unique "
-                               "--ignore-case")
+        report = tandem.request("GET", "/admin/indexes").json()
+        states = {constraint["field"]: constraint["state"] for constraint in report["unique"]}
+        if report["uniqueRevision"] >= revision and states.get("email+ignore-case") == "conflicts":
+            raise NotSetUp("some users share an email; to list them: tandem index create email --unique --ignore-case")
     tandem.request("DELETE", "/admin/indexes/email")  # the constraint serves its queries now
 
 

@@ -4,7 +4,7 @@
 
 Each account holds its own roles, so nothing here can ensure that an organization keeps an owner.
 """
-from accounts import Accounts, profile
+from accounts import Accounts
 from tandem import Json, quote
 
 
@@ -21,5 +21,6 @@ def members(accounts: Accounts, org: str, role: str | None = None) -> list[Json]
     filter = f"attributes.orgs:{quote(org)}"
     if role:
         filter += f" AND attributes.orgs.{quote(org)}={quote(role)}"
+    users = accounts.tandem.find(filter, include="meta")  # without the private attributes
     # With order_by, every page would read the whole organization again.
-    return sorted(map(profile, accounts.tandem.find(filter)), key=lambda user: (user["name"], user["id"]))
+    return sorted(users, key=lambda user: (user["name"], user["id"]))

@@ -11,7 +11,7 @@ from tandem import Json, quote
 
 class Providers:
     def __init__(self, accounts: Accounts) -> None:
-        if not is_set_up(accounts.tandem, ("logins",), 'attributes.logins:"a"'):
+        if not is_set_up(accounts.tandem, {"logins"}, 'attributes.logins:"a"'):
             raise NotSetUp("the cluster is not set up for providers; run the commands at the top of providers.py")
         self.accounts = accounts
 

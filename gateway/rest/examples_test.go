@@ -20,8 +20,8 @@ import (
 
 // behindFlakyProxy puts the gateway behind a proxy that forces clients to retry. The proxy drops the first response to
 // each request. For an update, it instead lets another client change the user first, and drops the second response. It
-// also weakens ETags, as if it compressed the responses. A strict one requires a token and one stamp for all attempts at
-// a write, and loses the responses to writes by closing the connection, before the headers or inside the body.
+// also weakens ETags, as if it compressed the responses. A strict one requires a token and one stamp for all attempts
+// at a write, and loses the responses to writes by closing the connection, before the headers or inside the body.
 func (r *rig) behindFlakyProxy(t *testing.T, isStrict bool) string {
 	lock, seen := sync.Mutex{}, map[string]int{}
 	var stamps sync.Map // by key
