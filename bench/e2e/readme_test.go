@@ -56,6 +56,41 @@ func TestREADMECalls(t *testing.T) {
 	}
 }
 
+// TestREADMELogin copies the files that the README's login example links to, and runs its commands beside them.
+func TestREADMELogin(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("python3"); err != nil {
+		t.Skip(err)
+	}
+	_, section, _ := strings.Cut(readManual(t, "README.md"), "## Build a login")
+	block := fence.FindStringSubmatch(section)
+	if block == nil {
+		t.Fatal("README.md shows no login")
+	}
+	dir := t.TempDir()
+	for _, file := range regexp.MustCompile(`examples/python/\w+\.py`).FindAllString(section, -1) {
+		succeed(t, os.WriteFile(filepath.Join(dir, filepath.Base(file)), []byte(readManual(t, file)), 0o600))
+	}
+	plan := planTest(t, 3)
+	plan.Indexes = "email"
+	c := startPlan(t, plan)
+
+	output := ""
+	for line := range strings.Lines(block[3]) {
+		run := exec.CommandContext(t.Context(), "sh", "-c", line)
+		run.Dir, run.Stdin = dir, strings.NewReader("a long password\n")
+		run.Env = append(os.Environ(), "TANDEM_GATEWAY=http://"+c.plan.HTTP)
+		printed, err := run.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", line, err, printed)
+		}
+		output = string(printed)
+	}
+	if !strings.Contains(output, "the password is changed") {
+		t.Errorf("got %q from the last command, want a changed password", output)
+	}
+}
+
 // TestREADMEExamples runs the documented examples that use the REST API, in order, changing only their addresses.
 func TestREADMEExamples(t *testing.T) {
 	t.Parallel()
