@@ -151,8 +151,9 @@ func readSheet(r reading, book codec.Workbook, h header, first int, next func() 
 	}
 }
 
-// storedCells returns a row with the stored values in place of the displayed ones, where a column has a type or a
-// format distorts a number. Other formats, such as 00000 for postal codes, are part of what a cell means.
+// storedCells returns a row with the stored values in place of the displayed ones, where a column has a type, or a
+// format distorts a number or hides an attribute's century. Other formats, such as 00000 for postal codes, are part of
+// what a cell means.
 func storedCells(book codec.Workbook, h header, row codec.SheetRow, all []members.Member) []members.Member {
 	all = slices.Clone(all)
 
@@ -160,6 +161,7 @@ func storedCells(book codec.Workbook, h header, row codec.SheetRow, all []member
 		stored := row.Values[column]
 		isFormatted := stored != row.Shown[column]
 		isNumber := row.IsNumber[column] // as JSON, it has a decimal point whatever --decimal says
+		lacksCentury := row.LacksCentury[column] && !fields.IsSource(h.Layout, column)
 
 		switch {
 		case column == h.Columns[fields.Group] && isNumber:
@@ -168,10 +170,10 @@ func storedCells(book codec.Workbook, h header, row codec.SheetRow, all []member
 			continue
 		case isNumber && h.Types[column] == fields.Number:
 			all[column].Value = jsontext.Value(codec.NumberText(stored))
-		case isFormatted && h.Types[column] == fields.Time:
-			text := codec.TimeText(book, row, column)
+		case isFormatted && (h.Types[column] == fields.Time || lacksCentury):
+			text := strings.TrimSuffix(codec.TimeText(book, row, column), ".000")
 			if !strings.Contains(row.Shown[column], ":") {
-				text = strings.TrimSuffix(text, " 00:00:00.000")
+				text = strings.TrimSuffix(text, " 00:00:00")
 			}
 			all[column].Value = members.Quote(text)
 		case isFormatted && codec.IsDistorted(row.Shown[column], stored):

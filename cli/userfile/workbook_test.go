@@ -129,3 +129,67 @@ func TestCorruptOrOversizedWorkbookIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestPartsMayDeclareAnotherEncoding(t *testing.T) {
+	book := typedWorkbook(t, "North")
+
+	for _, part := range []string{"workbook.xml.rels", "sheet2.xml", "sharedStrings.xml"} {
+		if got := readText(t, edited(t, book, part, "UTF-8", "ISO-8859-1"), Options{}); len(got.users) != 1 {
+			t.Errorf("%s: %+v", part, got)
+		}
+	}
+
+	deep := edited(t, book, "styles.xml", "<fonts", strings.Repeat("<a>", 200)+"<fonts")
+	got := readText(t, edited(t, deep, "styles.xml", "UTF-8", "ISO-8859-1"), Options{})
+	if !strings.Contains(got.said, "too deeply") {
+		t.Errorf("the limits do not apply: %+v", got)
+	}
+}
+
+// datedWorkbook returns a workbook of one user, whose cell in the column title has a number of days in a style.
+func datedWorkbook(title string, days float64, style excelize.Style) string {
+	book := excelize.NewFile()
+	_ = book.SetSheetRow("Sheet1", "A1", &[]any{"name", "email", "group", title})
+	_ = book.SetSheetRow("Sheet1", "A2", &[]any{"n", "e", 1, days})
+	id, _ := book.NewStyle(&style)
+	_ = book.SetCellStyle("Sheet1", "D2", "D2", id)
+	file, _ := book.WriteToBuffer()
+
+	return file.String()
+}
+
+func TestADateKeepsItsCentury(t *testing.T) {
+	const day = 11418 // 5 April 1931
+
+	for _, c := range []struct {
+		days  float64
+		style excelize.Style
+		want  string
+	}{
+		{day, excelize.Style{NumFmt: 14}, "1931-04-05"},
+		{day + 36525, excelize.Style{NumFmt: 14}, "2031-04-05"},
+		{day, excelize.Style{NumFmt: 15}, "1931-04-05"},
+		{day, excelize.Style{NumFmt: 17}, "1931-04-05"},
+		{day + 0.5, excelize.Style{NumFmt: 22}, "1931-04-05 12:00:00"},
+		{day, excelize.Style{CustomNumFmt: new(`DD\.MM\.YY`)}, "1931-04-05"},
+		{day, excelize.Style{CustomNumFmt: new("dd/mm/yyyy")}, "05/04/1931"},
+		{3, excelize.Style{CustomNumFmt: new(`[Yellow]0 "days"\y`)}, "3 daysy"},
+	} {
+		got := transcript(t, datedWorkbook("day", c.days, c.style), Options{Attributes: true})
+		if !strings.Contains(got, `{"day":"`+c.want+`"}`) {
+			t.Errorf("want %s in %s", c.want, got)
+		}
+	}
+}
+
+// Otherwise, importing a file again would create its users a second time.
+func TestIDsFollowADateAsItIsDisplayed(t *testing.T) {
+	for _, title := range []string{"id", "day"} {
+		options := Options{Attributes: true}
+		got := readText(t, datedWorkbook(title, 11418, excelize.Style{NumFmt: 14}), options)
+		want := readText(t, "name,email,group,"+title+"\nn,e,1,04-05-31\n", options)
+		if len(got.users) != 1 || got.users[0].ID != want.users[0].ID {
+			t.Errorf("%s: got %+v, want the id of %+v", title, got, want)
+		}
+	}
+}

@@ -3,10 +3,10 @@ package codec
 import (
 	"cmp"
 	"encoding/xml"
+	"fmt"
 	"io"
-	"io/fs"
-	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -19,6 +19,8 @@ type SheetRow struct {
 	Shown    []string // as a spreadsheet displays the cells, such as 00123 for a number with the format 00000
 	Values   []string // the cells without their number formats; at least as many as Shown
 	IsNumber []bool   // for each of Values, whether its cell is numeric; it is then valid JSON
+
+	LacksCentury []bool // for each of Shown, whether its format shows a year with two digits
 }
 
 // storedRow is a row in the XML of a sheet. excelize tells a cell's type only after loading the whole sheet.
@@ -27,6 +29,7 @@ type storedRow struct {
 	Cells  []struct {
 		Name  string `xml:"r,attr"`
 		Type  string `xml:"t,attr"`
+		Style string `xml:"s,attr"`
 		Value string `xml:"v"`
 	} `xml:"c"`
 }
@@ -37,12 +40,12 @@ func SheetRows(book Workbook, sheet string) (func() (SheetRow, error), error) {
 	if err != nil {
 		return nil, err
 	}
-	part, err := book.archive.Open(partOf(book, sheet))
+	part, err := book.archive.Open(book.parts[strings.ToLower(sheet)])
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("cannot find the cells of the sheet %q: %w", sheet, err)
 	}
 
-	decoder, number := xml.NewDecoder(part), 0
+	decoder, number := newXMLDecoder(part), 0
 	var stored storedRow // it is ahead of number where the XML omits empty rows
 
 	return func() (row SheetRow, err error) {
@@ -66,15 +69,16 @@ func SheetRows(book Workbook, sheet string) (func() (SheetRow, error), error) {
 
 		row.Number = number
 		row.Values, row.IsNumber = slices.Clone(row.Shown), make([]bool, len(row.Shown))
+		row.LacksCentury = make([]bool, len(row.Shown))
 		if stored.Number == number {
-			addStored(&row, stored)
+			addStored(&row, stored, book.shortYears)
 		}
 		return row, err
 	}, nil
 }
 
 // addStored gives a row the stored values of its numbers and dates.
-func addStored(row *SheetRow, stored storedRow) {
+func addStored(row *SheetRow, stored storedRow, shortYears []bool) {
 	column := 0 // counted from 1
 
 	for _, cell := range stored.Cells {
@@ -92,42 +96,10 @@ func addStored(row *SheetRow, stored storedRow) {
 		}
 		value := jsontext.Value(cell.Value)
 		row.Values[column-1], row.IsNumber[column-1] = cell.Value, isNumeric && value.Kind() == '0' && value.IsValid()
-	}
-}
 
-// partOf returns the name of the file that has a sheet's cells, or "".
-func partOf(book Workbook, sheet string) (name string) {
-	id := ""
-	for _, listed := range book.file.WorkBook.Sheets.Sheet {
-		if strings.EqualFold(listed.Name, sheet) {
-			id = listed.ID
+		style, _ := strconv.ParseUint(cell.Style, 10, 31) // without one, a cell has the first
+		if column <= len(row.Shown) && int(style) < len(shortYears) {
+			row.LacksCentury[column-1] = shortYears[style]
 		}
 	}
-
-	for _, part := range book.archive.File {
-		list := strings.ReplaceAll(part.Name, `\`, "/")
-		if isList, _ := path.Match("workbook*.rels", path.Base(list)); !isList {
-			continue
-		}
-
-		var links struct {
-			Relationship []struct {
-				ID     string `xml:"Id,attr"`
-				Target string `xml:",attr"`
-			}
-		}
-		text, _ := fs.ReadFile(book.archive, list) // excelize has found the sheet in it
-		_ = xml.Unmarshal(text, &links)
-		for _, link := range links.Relationship {
-			target := strings.ReplaceAll(link.Target, `\`, "/")
-			if !path.IsAbs(target) {
-				target = path.Join("/", list, "../..", target)
-			}
-			if link.ID == id {
-				name = path.Clean(target)[1:]
-			}
-		}
-	}
-
-	return name
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -21,8 +22,10 @@ import (
 type Workbook struct {
 	Sheets []string // names of the visible sheets
 
-	file    *excelize.File
-	archive *zip.Reader
+	file       *excelize.File
+	archive    *zip.Reader
+	parts      map[string]string // the file that has a sheet's cells, by the sheet's name in lower case
+	shortYears []bool            // the result of shortYearStyles
 }
 
 // OpenWorkbook opens a workbook. The index of a zip archive is at its end, so OpenWorkbook first copies the input to
@@ -46,10 +49,16 @@ func OpenWorkbook(in io.Reader, dir string) (Workbook, error) {
 		return Workbook{}, fmt.Errorf("cannot open the workbook: %w", err)
 	}
 
-	book := Workbook{file: file, archive: &archive.Reader}
-	for _, sheet := range file.GetSheetList() {
-		if visible, _ := file.GetSheetVisible(sheet); visible {
-			book.Sheets = append(book.Sheets, sheet)
+	linked, err := linkedParts(&archive.Reader)
+	if err != nil {
+		return Workbook{}, err
+	}
+
+	book := Workbook{file: file, archive: &archive.Reader, parts: map[string]string{}, shortYears: shortYearStyles(file)}
+	for _, sheet := range file.WorkBook.Sheets.Sheet {
+		book.parts[strings.ToLower(sheet.Name)] = linked[sheet.ID]
+		if sheet.State == "" || sheet.State == "visible" {
+			book.Sheets = append(book.Sheets, sheet.Name)
 		}
 	}
 

@@ -91,7 +91,7 @@ func checkPart(part *zip.File, streamed bool, seen *tally) error {
 	if streamed {
 		limited.N = maxRow
 	}
-	decoder := xml.NewDecoder(limited)
+	decoder := newXMLDecoder(limited)
 
 	depth, rows := 0, 0
 	isShared := false // whether the current cell refers to a shared string

@@ -204,6 +204,18 @@ func choose(l *Layout, field int, titles []string, found []int, path []string) p
 	return place{found[0], path}
 }
 
+// IsSource reports whether a field can be read from a column.
+func IsSource(l *Layout, column int) bool {
+	for _, sources := range l.sources {
+		for _, places := range sources {
+			if slices.ContainsFunc(places, func(p place) bool { return p.column == column }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // IsAmong reports whether a list has a name, regardless of case and padding.
 func IsAmong(list []string, name string) bool {
 	return slices.ContainsFunc(list, func(listed string) bool {
