@@ -99,7 +99,7 @@ func isData(cell string) bool { return strings.ContainsAny(cell, "@$0123456789")
 func isLaterHeader(previous, h header) bool {
 	shared := 0
 	for _, title := range h.titles {
-		if title != "" && fields.IsAmong(previous.titles, title) {
+		if shared < 2 && title != "" && fields.IsAmong(previous.titles, title) {
 			shared++
 		}
 	}

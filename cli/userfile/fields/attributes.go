@@ -21,6 +21,7 @@ func otherMembers(user *Object, record []members.Member, l *Layout, rules Rules,
 		user.uses[column] = unused
 	}
 
+	nested := map[int][]string{} // the paths that lead into objects, by position in others
 	for i, member := range record {
 		path, kind := l.paths[i], l.Types[i]
 		left := len(record) - i // room for all remaining members saves allocations
@@ -70,13 +71,15 @@ func otherMembers(user *Object, record []members.Member, l *Layout, rules Rules,
 		}
 
 		if len(path) > 1 {
-			others = addNested(others, path, member.Value)
-		} else {
-			others = append(slices.Grow(others, left), member)
+			nested[len(others)] = path
 		}
+		others = append(slices.Grow(others, left), member)
 	}
 
-	return others
+	if len(nested) == 0 {
+		return others
+	}
+	return members.Nest(others, nested)
 }
 
 // addColumn lists a row's attribute as untyped if it has no kind from --type, and as nested if its path leads into an
@@ -93,27 +96,6 @@ func addColumn(user *Object, name string, path []string, kind string, left int) 
 		path = []string{name}
 	}
 	user.UntypedColumns = append(slices.Grow(user.UntypedColumns, left), path)
-}
-
-// addNested adds a value at a path. If another is in its way, a key is repeated, which makes the user invalid.
-func addNested(others []members.Member, path []string, value jsontext.Value) []members.Member {
-	levels := [][]members.Member{others}
-	for depth, key := range path[:len(path)-1] {
-		var inner []members.Member
-		if i := members.Index(levels[depth], key); i >= 0 && levels[depth][i].Value.Kind() == '{' {
-			inner = members.Of(levels[depth][i].Value)
-			if inner != nil {
-				levels[depth] = slices.Delete(levels[depth], i, i+1)
-			}
-		}
-		levels = append(levels, inner)
-	}
-
-	for depth := len(path) - 1; depth > 0; depth-- {
-		value = members.Object(append(levels[depth], members.Member{Name: path[depth], Value: value}))
-	}
-
-	return append(levels[0], members.Member{Name: path[0], Value: value})
 }
 
 // Untyped returns the texts and objects of a record that became a user's attributes unchanged.

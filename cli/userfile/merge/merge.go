@@ -74,10 +74,9 @@ func Apply(change Change, stored, line api.User) (api.User, error) {
 		user.Attributes = mirror(stored.Attributes, line.Attributes, change.Cleared)
 	case change.Base == "":
 		// The line may have created the user. Its nulls were stored then, and a repeat must not remove them.
-		old := members.Of(stored.Attributes)
+		old := &members.Tree{Value: stored.Attributes}
 		patch := slices.DeleteFunc(members.Of(line.Attributes), func(member members.Member) bool {
-			i := members.Index(old, member.Name)
-			return i >= 0 && slices.Equal(old[i].Value, member.Value)
+			return slices.Equal(members.Child(old, member.Name).Value, member.Value)
 		})
 		text := string(members.Object(patch))
 		user.Attributes = []byte(attributes.Merge(string(stored.Attributes), text))
@@ -99,7 +98,7 @@ func blockedPath(change Change, stored, line api.User) string {
 	if change.Nested == nil || change.Base != "" { // the row of an editable export has all attributes
 		return ""
 	}
-	old, given := members.Of(stored.Attributes), members.Of(line.Attributes)
+	old, given := &members.Tree{Value: stored.Attributes}, &members.Tree{Value: line.Attributes}
 
 	for _, path := range change.Nested {
 		parent := kindAt(old, path[:len(path)-1])
@@ -113,9 +112,10 @@ func blockedPath(change Change, stored, line api.User) string {
 }
 
 // missingTypes returns the flags without which cells would replace stored values of other types.
-func missingTypes(change Change, stored, line api.User) (flags string) {
-	old, given := members.Of(stored.Attributes), members.Of(line.Attributes)
+func missingTypes(change Change, stored, line api.User) string {
+	old, given := &members.Tree{Value: stored.Attributes}, &members.Tree{Value: line.Attributes}
 
+	var flags strings.Builder
 	for _, path := range change.Untyped {
 		kind := ""
 		switch kindAt(old, path) {
@@ -127,36 +127,39 @@ func missingTypes(change Change, stored, line api.User) (flags string) {
 			kind = fields.JSON
 		}
 		if kind != "" && kindAt(given, path) == '"' {
-			flags += " --type " + shell.Word(strings.Join(path, ".")+"="+kind)
+			flags.WriteString(" --type " + shell.Word(strings.Join(path, ".")+"="+kind))
 		}
 	}
 
-	return flags
+	return flags.String()
 }
 
 // kindAt returns the kind of the value at a path, or of one that is in its way, or 0.
-func kindAt(all []members.Member, path []string) jsontext.Kind {
-	var value jsontext.Value
-	if i := members.Index(all, path[0]); i >= 0 {
-		value = all[i].Value
-	}
-	for path = path[1:]; len(path) > 0 && value.Kind() == '{'; path = path[1:] {
-		value = members.At(value, path[0])
+func kindAt(t *members.Tree, path []string) jsontext.Kind {
+	for ; len(path) > 0 && t.Value.Kind() == '{'; path = path[1:] {
+		t = members.Child(t, path[0])
 	}
 
-	return value.Kind()
+	return t.Value.Kind()
 }
 
 func mirror(stored, given []byte, cleared []string) []byte {
-	isCleared := func(member members.Member) bool {
-		return slices.Contains(cleared, member.Name) && members.At(given, member.Name) == nil
+	old, fresh := &members.Tree{Value: stored}, &members.Tree{Value: given}
+	isCleared := map[string]bool{}
+	for _, name := range cleared {
+		isCleared[name] = true
 	}
-	all := slices.DeleteFunc(members.Of(stored), isCleared)
 
+	var all []members.Member
+	for _, member := range members.Of(stored) {
+		if value := members.Child(fresh, member.Name).Value; value != nil {
+			all = append(all, members.Member{Name: member.Name, Value: value})
+		} else if !isCleared[member.Name] {
+			all = append(all, member)
+		}
+	}
 	for _, member := range members.Of(given) {
-		if i := members.Index(all, member.Name); i >= 0 {
-			all[i] = member
-		} else {
+		if members.Child(old, member.Name).Value == nil {
 			all = append(all, member)
 		}
 	}
@@ -198,8 +201,9 @@ func IsStranger(stored, account api.User) bool {
 // IsFormerSelf reports whether the user that is stored under a line's former id came from that line. Such an id covers
 // only the line's number, name, email and group, so rows without a name and an email got the same ones in every file.
 func IsFormerSelf(stored, line api.User) bool {
+	all := &members.Tree{Value: stored.Attributes}
 	differs := func(member members.Member) bool {
-		old := members.At(stored.Attributes, member.Name)
+		old := members.Child(all, member.Name).Value
 		return old != nil && strings.TrimLeft(members.Text(old), "'") != strings.TrimLeft(members.Text(member.Value), "'")
 	}
 
