@@ -215,15 +215,23 @@ func createIndex(out printer, gateway httpapi.Client, flags indexCreateFlags) er
 	return errors.Join(err, printResult(out, all, text, ""))
 }
 
+// smallCluster is the size in bytes up to which a gateway accepts any ratio, so that showing one would only alarm.
+const smallCluster = 64 << 20
+
 // describeProjection returns the lines that show a projection.
 func describeProjection(what string, p *api.IndexProjection) string {
 	if p.JSONBytes == 0 {
 		return fmt.Sprintf("With %s, the size of %s cannot be estimated yet.\n", shard.Quantity(p.Users, "user"), what)
 	}
 
-	return fmt.Sprintf("Projected for %s, on both replicas: %s for %s, and %s in all.\n"+
-		"That is %.2f times the %s of their JSON, after compaction.\n", shard.Quantity(p.Users, "user"),
-		binarySize(p.IndexBytes), what, binarySize(p.TotalBytes), p.Ratio, binarySize(p.JSONBytes))
+	text := fmt.Sprintf("Projected for %s, on both replicas: %s for %s, and %s in all.\n",
+		shard.Quantity(p.Users, "user"), binarySize(p.IndexBytes), what, binarySize(p.TotalBytes))
+	if p.TotalBytes <= smallCluster && !p.NeedsForce {
+		return text
+	}
+
+	return text + fmt.Sprintf("That is %.2f times the %s of their JSON, after compaction.\n", p.Ratio,
+		binarySize(p.JSONBytes))
 }
 
 // warnOfSpace logs the warning of a projection. A gateway of an earlier release sends none for a constraint.

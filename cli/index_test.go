@@ -49,7 +49,8 @@ func TestIndexCommands(t *testing.T) {
 		{"list", []any{emailIndex(3, api.IndexBuilding, 12)}, 0, "email  building  25 %  12 of 48        3.0 MiB\ngroup  off "},
 		{"list --json", []any{ready}, 0, `"state":"ready"`},
 		{"list", []any{http.StatusForbidden}, exitDenied, "token"},
-		{"create email --dry-run", []any{small, ready}, 0, "1.50 times the 2.0 KiB"},
+		{"create email --dry-run", []any{small, ready}, 0, "and 3.0 KiB in all.\n"},
+		{"create email", []any{large}, exitConflict, "2.50 times the 2.0 KiB"},
 		{"create email", []any{large}, exitConflict, "pass --force"},
 		{"create email --force --no-wait", []any{large, created, ready}, 0, "is enabled"},
 		{"create email", []any{http.StatusConflict}, exitConflict, "because"},
@@ -142,5 +143,14 @@ func TestStatusShowsAnIndexThatIsBeingBuilt(t *testing.T) {
 	PrintStatus(&out, api.Overview{BuildingIndexes: map[string]float64{"group": 0.425}})
 	if want := "INDEX  group is being built: 42 %"; !strings.Contains(out.String(), want) {
 		t.Errorf("got\n%s\nwant %q", &out, want)
+	}
+}
+
+func TestOnlyALargeProjectionShowsItsRatio(t *testing.T) {
+	for total, want := range map[uint64]bool{1 << 10: false, 65 << 20: true} {
+		text := describeProjection("the index", &api.IndexProjection{JSONBytes: total / 4, TotalBytes: total, Ratio: 4})
+		if strings.Contains(text, "4.00 times") != want {
+			t.Errorf("%d bytes: %s", total, text)
+		}
 	}
 }
