@@ -59,8 +59,9 @@ package store
 // none of which is used.
 //
 // A memtable's filter uses the wrong prefix (9.7), or a backward seek misses keys (9.5). The prefix extractor never
-// changes while the database is open. NewestEventTime seeks backwards, but that bug needs partitioned filters, which
-// are off. The bugs of readahead need async_io or auto_readahead_size; scans use a fixed size.
+// changes while the database is open. NewestEventTime and the descending walks of WalkIndex seek backwards, but that
+// bug needs prefix filtering with partitioned filters; both seek in total order, and such filters are off. The bugs of
+// readahead need async_io or auto_readahead_size; scans use a fixed size.
 //
 // The fixes to merge operators concern reading raw operands, max_successive_merges, blob files and wide columns. None
 // of these is used.
@@ -84,6 +85,9 @@ package store
 // follows a rebuild from a snapshot.
 //
 // # Later versions
+//
+// From 10.9, a manifest may also grow to six times the size that it began with, so RenewManifest can fail to fill it,
+// and a purge fails with it. Set max_manifest_space_amp_pct=0 there; earlier versions reject that option.
 //
 // 11.0 removes the argument in_range of rocksdb_slicetransform_create, which probe.go passes.
 //
