@@ -130,8 +130,9 @@ func TestImportSaysWhatToDo(t *testing.T) {
 	for text, want := range map[string]string{
 		plain:                            "already exists; use --on-conflict",
 		"id,name,email,group\na|1,n,e,1": "--map id=",
-		full + "{“role”:1}":              "straight quotes",
-		"[{\n  \"nick\": \"a  b\"\n}]\n": `ignoring the fields ["nick"]`,
+		`{"id":{"value":"a"},"name":"n","email":"e","group":1}`: "--map id=PATH",
+		full + "{“role”:1}":                                     "straight quotes",
+		"[{\n  \"nick\": \"a  b\"\n}]\n":                        `ignoring the fields ["nick"]`,
 	} {
 		if _, output, _ := r.runImport(text); !strings.Contains(output, want) || strings.Contains(output, " lose ") {
 			t.Errorf("%q: want %s in %s", text, want, output)

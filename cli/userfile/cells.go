@@ -93,9 +93,10 @@ func trimCells(r reading, h header, line int, cells []codec.Cell) []codec.Cell {
 			continue
 		}
 
-		field, shown := slices.Index(h.Columns[:fields.Base], column), cell.Text
-		if field < 0 || strings.HasPrefix(trimmed, "{") {
-			shown = members.Hidden
+		field := slices.Index(h.Columns[:fields.Base], column)
+		what, padded, bare := "", cell.Text, trimmed
+		if field < 0 || strings.HasPrefix(trimmed, "{") { // an attribute may be private
+			what, padded, bare = "the value of ", titleOf(h, column), titleOf(h, column)
 		}
 
 		switch {
@@ -104,15 +105,15 @@ func trimCells(r reading, h header, line int, cells []codec.Cell) []codec.Cell {
 		case field >= 0 && merge.IsAsExported(cellOf(h, cells, fields.Base), field, cell.Text):
 			continue // a spreadsheet drops the quotes that protect the spaces
 		case cell.Quoted || h.mayBeExport && strings.TrimLeftFunc(cell.Text, unicode.IsSpace) == cell.Text:
-			format := noteSpacesKept
-			if field == fields.Email {
-				format = noteEmailSpaces
+			if field == fields.Email && what == "" {
+				note(r, noteEmailSpaces, line, padded)
+			} else {
+				note(r, noteSpacesKept, line, what, padded)
 			}
-			note(r, format, line, shown)
 			continue
 		default:
-			note(r, "line %d: removed the spaces around %.60q, and around any later values like it; "+
-				"put a value in quotes to keep its spaces", line, strings.TrimSpace(shown))
+			note(r, "line %d: removed the spaces around %s%.60q, and around any later values like it; "+
+				"put a value in quotes to keep its spaces", line, what, bare)
 		}
 		cells[column].Text = trimmed
 	}

@@ -167,7 +167,7 @@ func objectEntry(r reading, text codec.Text, o *objects, line int, key string, r
 	e.all, e.layout = all, layout
 	e.user, e.Original = fields.Convert(all, layout, r.rules, false), decoded
 	if name := e.user.Text[fields.Name]; strings.Trim(name, " ") != name {
-		note(r, noteSpacesKept, line, name)
+		note(r, noteSpacesKept, line, "", name)
 	}
 	if email := e.user.Text[fields.Email]; strings.Trim(email, " ") != email {
 		note(r, noteEmailSpaces, line, email)

@@ -164,6 +164,17 @@ func TestLargeListIsNotSearchedToItsEnd(t *testing.T) {
 	}
 }
 
+func TestAdviceQuotesWholeNames(t *testing.T) {
+	long := "$" + strings.Repeat("x", 200)
+	account := `{"model":"a.$b","pk":2,"fields":{"password":"","last_login":null}}`
+
+	checkAccounts(t, Options{Attributes: true}, []accountCase{
+		{"", "name,email," + long + "\nn,e,true\n", "--type '" + long + "=boolean'", ""},
+		{"", "name,email," + long + "_token\nn,e,abcdef\n", "--omit '" + long + "_token'", ""},
+		{"django", `{"model":"a.$b","pk":1,"fields":{}}` + "\n" + account, "--model 'a.$b' reads all", ""},
+	})
+}
+
 func TestFormatsDoNotDistortNumbers(t *testing.T) {
 	book := excelize.NewFile()
 	_ = book.SetSheetRow("Sheet1", "A1", &[]any{"id", "name", "email", "zip", "score", "share", "day"})

@@ -260,6 +260,8 @@ func countBatch(p tracker, batch lineBatch, flags Flags) (tracker, []rejectedLin
 			}
 			if line.ID != "" && shard.CheckID(line.ID) != nil {
 				entry.Reason += "; " + fields.IDAdvice
+			} else if kind := members.At(line.Text, "id").Kind(); kind == '{' || kind == '[' {
+				entry.Reason += "; " + fields.NestedIDAdvice
 			}
 			if line.Original != nil {
 				entry.User = line.Original

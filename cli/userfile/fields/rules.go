@@ -78,9 +78,10 @@ type Rules struct {
 
 // Advice for a file or a user that lacks a field.
 const (
-	IDAdvice      = "--map id=id turns such ids into UUIDs, and --map id= ignores them"
-	GroupAdvice   = "--group N fills in a missing group"
-	CreatedAdvice = "--keep-created needs a file from export --meta, or --map created=COLUMN"
+	IDAdvice       = "--map id=id turns such ids into UUIDs, and --map id= ignores them"
+	NestedIDAdvice = "--map id=PATH names another field, such as one inside it, and --map id= ignores it"
+	GroupAdvice    = "--group N fills in a missing group"
+	CreatedAdvice  = "--keep-created needs a file from export --meta, or --map created=COLUMN"
 )
 
 // ParseMapping parses the values of --map.
