@@ -13,7 +13,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 const (
@@ -29,15 +29,15 @@ type filledCluster struct {
 	at      time.Time // of the last create
 }
 
-// watchSpace checks a cluster against shard.SpaceLimit, first at rest and then under steady writes.
+// watchSpace checks a cluster against space.Limit, first at rest and then under steady writes.
 func watchSpace(ctx context.Context, c spaceCommand, f filledCluster) error {
 	limit := func(writes uint64) uint64 {
-		return shard.SpaceLimit(len(f.dirs), rig.DefaultLayout.Shards, f.json, writes, writes*f.json/c.Users)
+		return space.Limit(len(f.dirs), rig.DefaultLayout.Shards, f.json, writes, writes*f.json/c.Users)
 	}
 
 	// After a short --rest, the creates may still be using their allowance.
 	rest, err := cluster.DiskUsage(f.dirs...)
-	for err == nil && rest > limit(0) && time.Since(f.at) < shard.RecentFor {
+	for err == nil && rest > limit(0) && time.Since(f.at) < space.RecentFor {
 		if err = rig.Sleep(ctx, spaceSampleInterval); err == nil {
 			rest, err = cluster.DiskUsage(f.dirs...)
 		}
@@ -61,7 +61,7 @@ func watchSpace(ctx context.Context, c spaceCommand, f filledCluster) error {
 		err = rig.Sleep(ctx, time.Duration(sent+1)*time.Second/time.Duration(c.Rate)-time.Since(start))
 		if err == nil && time.Since(sampled) >= spaceSampleInterval {
 			sampled = time.Now()
-			recent = slices.DeleteFunc(recent, func(at time.Time) bool { return sampled.Sub(at) > shard.RecentFor })
+			recent = slices.DeleteFunc(recent, func(at time.Time) bool { return sampled.Sub(at) > space.RecentFor })
 			used, err = cluster.DiskUsage(f.dirs...)
 			peak = max(peak, used)
 			peakShare = max(peakShare, float64(used)/float64(limit(uint64(len(recent)))))

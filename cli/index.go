@@ -18,6 +18,7 @@ import (
 	"tandem/internal/shell"
 	"tandem/shard"
 	indexes "tandem/shard/index"
+	"tandem/shard/space"
 	"tandem/wire/host"
 )
 
@@ -180,7 +181,7 @@ func createIndex(out printer, gateway httpapi.Client, flags indexCreateFlags) er
 	switch {
 	case refused:
 		return command.Exit(exitConflict, fmt.Errorf("the cluster would take more than %d times the size of its users' "+
-			"JSON; pass --force to create the index anyway", shard.MaxSpaceRatio))
+			"JSON; pass --force to create the index anyway", space.MaxRatio))
 	case flags.DryRun:
 		return nil
 	}

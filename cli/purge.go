@@ -15,7 +15,7 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // purgeFlags are the flags of "tandem purge".
@@ -87,7 +87,7 @@ func awaitPurge(gateway httpapi.Client, flags purgeFlags, log io.Writer) (api.Cl
 		failures = 0
 		known = mergePurge(known, latest, log)
 
-		isRunning := func(n api.NodePurge) bool { return n.State == shard.PurgeRunning }
+		isRunning := func(n api.NodePurge) bool { return n.State == space.PurgeRunning }
 		if !slices.ContainsFunc(known.Nodes, isRunning) || !time.Now().Before(deadline) {
 			return known, nil
 		}
@@ -104,9 +104,9 @@ func mergePurge(known, latest api.ClusterPurge, log io.Writer) api.ClusterPurge 
 		}
 
 		switch {
-		case before.State == shard.PurgeDone:
+		case before.State == space.PurgeDone:
 			latest.Nodes[i] = before
-		case now.State == shard.PurgeRunning && now.Detail != before.Detail:
+		case now.State == space.PurgeRunning && now.Detail != before.Detail:
 			fmt.Fprintf(log, "%s: %s\n", now.Name, printable(now.Detail))
 		}
 	}
@@ -121,7 +121,7 @@ func printPurge(out io.Writer, result api.ClusterPurge) {
 
 	purged := 0
 	for _, n := range result.Nodes {
-		if n.State == shard.PurgeDone {
+		if n.State == space.PurgeDone {
 			purged++
 		}
 
@@ -144,7 +144,7 @@ func purgeExitCode(result api.ClusterPurge) int {
 	code := 0
 
 	for _, n := range result.Nodes {
-		if n.State != shard.PurgeDone {
+		if n.State != space.PurgeDone {
 			return exitNotPurged
 		}
 		if len(n.NotCovered) > 0 {

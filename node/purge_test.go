@@ -16,6 +16,7 @@ import (
 	"tandem/node/purge"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/wire"
 )
 
@@ -129,7 +130,7 @@ func TestSealRemovesTheSpareSegment(t *testing.T) {
 	marker := rand.Text()
 
 	plantSpare := func() {
-		content := bytes.Repeat([]byte(marker), shard.MinSegmentBytes/len(marker)+1)[:shard.MinSegmentBytes]
+		content := bytes.Repeat([]byte(marker), space.MinSegmentBytes/len(marker)+1)[:space.MinSegmentBytes]
 		staged := filepath.Join(t.TempDir(), "spare")
 		if err := os.WriteFile(staged, content, 0o600); err != nil {
 			t.Fatal(err)

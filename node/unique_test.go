@@ -10,6 +10,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/wire"
 )
 
@@ -81,7 +82,7 @@ func TestAPurgeRemovesStaleReservations(t *testing.T) {
 	var report string
 	eventually(t, "the purge ends", func() bool {
 		report = line(t, w, "PURGE p1")
-		return !strings.Contains(report, shard.PurgeRunning)
+		return !strings.Contains(report, space.PurgeRunning)
 	})
 	for what, text := range traces {
 		for _, path := range nodetest.FilesContaining(w.Config.Data, text) {
@@ -94,7 +95,7 @@ func TestAPurgeRemovesStaleReservations(t *testing.T) {
 
 	// Table files may be compressed, so also check that they hold nothing but the live reservation.
 	digest := line(t, w, "DIGEST 0")
-	if !strings.Contains(report, shard.PurgeDone) || !strings.Contains(digest, `"reservations":1,`) ||
+	if !strings.Contains(report, space.PurgeDone) || !strings.Contains(digest, `"reservations":1,`) ||
 		!store.TablesOf(w.DB, 0).Clean {
 		t.Errorf("got the report %s and the digest %s, want a finished purge, clean files and 1 reservation", report, digest)
 	}

@@ -3,6 +3,8 @@ package shard
 import (
 	"fmt"
 	"slices"
+
+	"tandem/shard/space"
 )
 
 // Ages records how long a node has kept the things that it deletes when they are old (rule R80). It counts the node's
@@ -108,14 +110,14 @@ type Expiry struct {
 }
 
 // ExpiryOf returns which events of a shard have expired.
-func ExpiryOf(a Ages, shard int, r Retention) (x Expiry) {
+func ExpiryOf(a Ages, shard int, r space.Retention) (x Expiry) {
 	log := a.Logs[shard]
 	if len(log.Marks) == 0 {
 		return x
 	}
 
 	first := log.Marks[0]
-	x.Inherited, x.Before = first.Position, ExpiredBefore(r, log.Date+(a.Run-first.Run)/millisecond)
+	x.Inherited, x.Before = first.Position, space.ExpiredBefore(r, log.Date+(a.Run-first.Run)/millisecond)
 
 	for _, mark := range slices.Backward(log.Marks) {
 		if a.Run-mark.Run >= r.For {

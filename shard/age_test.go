@@ -3,6 +3,8 @@ package shard
 import (
 	"testing"
 	"time"
+
+	"tandem/shard/space"
 )
 
 func TestAgesCountOnlyRunningTime(t *testing.T) {
@@ -30,7 +32,7 @@ func TestEventsExpireWhateverTheirDates(t *testing.T) {
 	}
 
 	for _, retention := range []uint64{1, 60, 24 * 60, 6 * 24 * 60} {
-		x := ExpiryOf(a, 0, Retention{For: int64(retention) * 60e9})
+		x := ExpiryOf(a, 0, space.Retention{For: int64(retention) * 60e9})
 		young := Entry{Epoch: 1, LSN: minutes - retention + 1, Wall: 1}
 		old := Entry{Epoch: 1, LSN: minutes - retention - retention/markPrecision, Wall: 2 * date}
 		afterLoss := Entry{Epoch: 2, LSN: 1}
@@ -38,7 +40,7 @@ func TestEventsExpireWhateverTheirDates(t *testing.T) {
 			t.Errorf("with a retention of %d minutes: got %+v", retention, x)
 		}
 	}
-	if IsExpired(ExpiryOf(a, 0, Retention{For: Forever}), &Entry{Epoch: 1, LSN: 1}) {
+	if IsExpired(ExpiryOf(a, 0, space.Retention{For: space.Forever}), &Entry{Epoch: 1, LSN: 1}) {
 		t.Error("an event that is kept for ever has expired")
 	}
 }
@@ -48,7 +50,7 @@ func TestInheritedEventsKeepTheirAge(t *testing.T) {
 	a := GrowOlder(Ages{}, 1e9, nil, map[int]LogTail{0: {end, 100_000}})
 	a = GrowOlder(a, 10e9, nil, map[int]LogTail{0: {end, 900_000}}) // the wall clock has jumped
 
-	x := ExpiryOf(a, 0, Retention{For: 60e9})
+	x := ExpiryOf(a, 0, space.Retention{For: 60e9})
 	if !IsExpired(x, &Entry{Epoch: 1, LSN: 1, Wall: 49_999}) || IsExpired(x, &Entry{Epoch: 1, LSN: 2, Wall: 50_000}) {
 		t.Errorf("got %+v, want the events before 50000", x)
 	}

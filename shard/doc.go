@@ -1,9 +1,10 @@
 // Package shard holds the data model and the pure decisions that gateways and nodes share: where a user belongs, which
-// replicas move when the nodes change, which processes may connect, whether a process is ready, and what a corrupt log
-// means. Like its subpackages, it has no clock, disk, network or goroutine. Time is an argument, and the caller acts on
+// replicas move when the nodes change, which processes may connect, and which copy a shard continues with after a
+// loss. Like its subpackages, it has no clock, disk, network or goroutine. Time is an argument, and the caller acts on
 // the result.
 //
-// The state machines of replication are in the subpackages replica, lease and views. ARCHITECTURE.md lists the others.
+// The state machines of replication are in the subpackages replica, lease and views. What a single process decides
+// about itself is in space, diskhealth, walcheck and readiness. ARCHITECTURE.md lists the others.
 //
 // Each Step function takes a state and returns the next one. The two states share slices and maps, so the old state
 // must not be used again. That makes a step as cheap as a mutation.

@@ -61,7 +61,7 @@ func Copies(count ...bool) (n int) {
 }
 
 // AsideFor returns how long a copy stays set aside, given --purge-within, in ns of running time. A scheduled purge
-// spares such copies, and PurgeDue leaves this much of the limit after its start.
+// spares such copies, and space.PurgeDue leaves this much of the limit after its start.
 func AsideFor(purgeWithin int64) int64 {
 	if purgeWithin == 0 {
 		return 24 * hour

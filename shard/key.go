@@ -8,6 +8,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/google/uuid"
+
+	"tandem/shard/internal/base"
 )
 
 // MaxID is the max length of a user id in bytes.
@@ -17,7 +19,7 @@ const MaxID = 128
 var ErrID = errors.New("bad id")
 
 // MaxText is the max size of a user's name, email and attributes together, in bytes of UTF-8.
-const MaxText = 16 << 10
+const MaxText = base.MaxText
 
 // MaxTime is the latest creation time that a user can have, in ms since 1970: the last one that RFC 3339 can express.
 const MaxTime = 253402300799999

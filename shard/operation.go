@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"tandem/shard/readiness"
 )
 
 var errHealing = fmt.Errorf("%w: the cluster is healing itself, which ends once the dead nodes are back, drained or "+
@@ -25,7 +27,7 @@ func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
 	}
 
 	return fmt.Errorf("%w: %s is dead and has the only complete replica of shard %d; start it again, or else %s",
-		ErrRefused, name, s, CompareCopies)
+		ErrRefused, name, s, readiness.CompareCopies)
 }
 
 // Cancel is like Undo, for a cluster below RecoverySince. That cannot extend an operation, so Cancel also refuses to

@@ -6,6 +6,8 @@ import (
 	"math/bits"
 
 	"github.com/cespare/xxhash/v2"
+
+	"tandem/shard/internal/base"
 )
 
 // A user is placed in two steps. Its id hashes to a shard, which never changes, so any process finds the shard without
@@ -28,7 +30,7 @@ const MinNodes = 3
 const MaxNodes = 64
 
 // MaxShards is the max number of shards. It is limited because each replica is a RocksDB column family.
-const MaxShards = 1024
+const MaxShards = base.MaxShards
 
 // ErrLayout means that the number of nodes or shards is out of range.
 var ErrLayout = errors.New("invalid layout")

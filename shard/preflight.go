@@ -1,6 +1,10 @@
 package shard
 
-import "fmt"
+import (
+	"fmt"
+
+	"tandem/shard/space"
+)
 
 const (
 	// spareSpacePercent is how much free space a node needs on top of the replicas that it receives, as a percentage of
@@ -86,7 +90,7 @@ func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 				raw += t.Raw
 			}
 		}
-		in.Needs = StagingNeeds(in.Bytes, raw, 2*copyBytesPerSecond) + in.Bytes*spareSpacePercent/100 + WriteReserve
+		in.Needs = space.StagingNeeds(in.Bytes, raw, 2*copyBytesPerSecond) + in.Bytes*spareSpacePercent/100 + WriteReserve
 
 		switch {
 		case in.Replicas == 0:

@@ -1,9 +1,6 @@
 package shard
 
-import (
-	"math"
-	"testing"
-)
+import "testing"
 
 func TestNextScrub(t *testing.T) {
 	const now, day, none = 1000 * 86400e3, 86400e3, -1
@@ -31,25 +28,6 @@ func TestNextScrub(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s: got shard %d, want %d", name, got, c.want)
-		}
-	}
-}
-
-func TestRepairsHoldTheWAL(t *testing.T) {
-	segments := []LogSegment{{Last: 10, Closed: 100}, {Last: 20, Closed: 200}, {Last: 30, Closed: 300}}
-
-	for name, c := range map[string]struct {
-		hold LogHold
-		free uint64
-		want int
-	}{
-		"a catch-up":           {LogHold{After: 15, Since: math.MaxInt64, Until: 1001}, 50, 1},
-		"a snapshot":           {LogHold{After: math.MaxUint64, Since: 250, Until: 1001}, 50, 2},
-		"a repair that stalls": {LogHold{Until: 1000}, 50, 3},
-		"a disk nearly full":   {LogHold{Until: 1001}, 9, 3},
-	} {
-		if got := Unheld(segments, []LogHold{{}, GrantHold(c.hold, c.free, 100)}, 1000); got != c.want {
-			t.Errorf("%s: got %d deletable segments, want %d", name, got, c.want)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"tandem/internal/shell"
+	"tandem/shard/space"
 )
 
 const (
@@ -18,7 +19,7 @@ const (
 	minEventRoom = 32 << 20
 
 	// uncompacted allows for the files that await compaction at rest.
-	uncompacted = 1 + 1.0/untidyShare
+	uncompacted = 1 + 1.0/space.UntidyShare
 
 	// ReservationExtra is how many bytes a reservation takes beyond a record of the group index. Both have the user's
 	// id, but a reservation also has a hash and a version.
@@ -37,7 +38,7 @@ type Space struct {
 	Nodes, Shards int
 }
 
-// JudgeSpace returns a cluster's size after compaction, and a warning with advice if it needs more than SpaceLimit.
+// JudgeSpace returns a cluster's size after compaction, and a warning with advice if it needs more than space.Limit.
 // needsForce is for a new index. It counts only users and indexes, so that no command fails that a release accepted.
 func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
 	// Keep each part that still fits, beginning with those that cannot simply be built again.
@@ -51,9 +52,9 @@ func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
 		return cmp.Or(rank(a)-rank(b), cmp.Compare(b, a)) // email before attributes
 	})
 
-	constant := SpaceLimit(s.Nodes, s.Shards, 0, 0, 0)
+	constant := space.Limit(s.Nodes, s.Shards, 0, 0, 0)
 	fixed := constant / 2 // the fixed files take about half of their allowance
-	limit := uint64(float64(SpaceLimit(s.Nodes, s.Shards, s.JSON, 0, 0)-fixed) / uncompacted)
+	limit := uint64(float64(space.Limit(s.Nodes, s.Shards, s.JSON, 0, 0)-fixed) / uncompacted)
 	total, kept := s.Users, s.Users
 	indexed := s.Users
 	var excess []string
@@ -86,7 +87,7 @@ func JudgeSpace(s Space) (total uint64, needsForce bool, warning string) {
 		"users' JSON, which is more than twice plus the nodes' %d MiB. %s",
 		(uncompacted*float64(total)+float64(fixed))/float64(s.JSON), constant>>20, advice)
 
-	return total, indexed > max(MaxSpaceRatio*s.JSON, forceAbove), warning
+	return total, indexed > max(space.MaxRatio*s.JSON, forceAbove), warning
 }
 
 func isIndex(part string) bool { return part != EventsPart && !strings.HasSuffix(part, UniqueSuffix) }

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"tandem/shard/space"
 )
 
 // benchSpace returns the compacted sizes of the users of "bench space", with the named parts.
@@ -26,7 +28,7 @@ func TestTheEstimateOfSpaceMatchesMeasurements(t *testing.T) {
 		s := benchSpace(1e6, names)
 		total, needsForce, warning := JudgeSpace(s)
 		ratio := float64(total) / float64(s.JSON)
-		if math.Abs(ratio-measured) > 0.1 || needsForce || (warning != "") != (uncompacted*measured > MaxSpaceRatio) {
+		if math.Abs(ratio-measured) > 0.1 || needsForce || (warning != "") != (uncompacted*measured > space.MaxRatio) {
 			t.Errorf("%s: got %.2f, needsForce %t and %q, but measured %.2f", names, ratio, needsForce, warning, measured)
 		}
 	}

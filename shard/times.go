@@ -1,13 +1,14 @@
 package shard
 
-// Units for durations in ns. Unlike those of package time they are untyped, as the exported durations must be: callers
-// use them both as int64 and as time.Duration.
+import "tandem/shard/internal/base"
+
+// Units for durations in ns.
 const (
-	microsecond = 1000
-	millisecond = 1000 * microsecond
-	second      = 1000 * millisecond
-	minute      = 60 * second
-	hour        = 60 * minute
+	microsecond = base.Microsecond
+	millisecond = base.Millisecond
+	second      = base.Second
+	minute      = base.Minute
+	hour        = base.Hour
 )
 
 // Durations that several packages share, in ns.
@@ -20,10 +21,10 @@ const (
 	HeldFor = 40 * millisecond
 
 	// RememberFor is how long a request id stays in the request-id window. It is far longer than any deadline.
-	RememberFor = 10 * second
+	RememberFor = base.RememberFor
 
 	// StuckFor is how long a replica must have been unable to serve before it reports that retries are futile.
-	StuckFor = 1500 * millisecond
+	StuckFor = base.StuckFor
 )
 
 // Since returns the time at which a condition became true, or 0 while it is false. The caller passes the previous

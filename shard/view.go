@@ -76,3 +76,28 @@ func ChangeToward(first int, before, after View) ViewChange {
 
 	return Renewed
 }
+
+// Leaderless counts the shards whose leader cannot be reached.
+func Leaderless(views []View, up []bool) int {
+	n := 0
+	for _, v := range views {
+		if !up[v.Leader] {
+			n++
+		}
+	}
+
+	return n
+}
+
+// UnderReplicated counts the shards that a node leads without a backup in sync. Their latest writes exist only on that
+// node, and on their witness if they have one.
+func UnderReplicated(views []View, node int) int {
+	n := 0
+	for _, v := range views {
+		if v.Leader == node && !v.InSync {
+			n++
+		}
+	}
+
+	return n
+}

@@ -32,3 +32,12 @@ func TestChangeOf(t *testing.T) {
 		}
 	}
 }
+
+func TestShardsAreCountedByTheirViews(t *testing.T) {
+	if n := UnderReplicated([]View{{Leader: 1}, {Leader: 1, InSync: true}, {Leader: 0}}, 1); n != 1 {
+		t.Errorf("got %d shards without a backup in sync, want 1", n)
+	}
+	if n := Leaderless([]View{{Leader: 0}, {Leader: 1}, {Leader: 1}}, []bool{true, false}); n != 2 {
+		t.Errorf("got %d shards without a leader, want 2", n)
+	}
+}

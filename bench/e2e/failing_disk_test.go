@@ -14,7 +14,7 @@ import (
 	"tandem/bench/fault"
 	"tandem/bench/workload"
 	"tandem/cli/dev"
-	"tandem/shard"
+	"tandem/shard/readiness"
 )
 
 // A node that cannot start because of its disk keeps retrying in the same process, and serves once the disk recovers.
@@ -55,7 +55,7 @@ func TestStartupWaitsForAFailingDisk(t *testing.T) {
 				t.Fatalf("%s: the node does not retry its start", cluster.RuleText(r))
 			}
 		}
-		c.awaitAdvice("db-0 is suspect", shard.StartRetried, "keep the data directory")
+		c.awaitAdvice("db-0 is suspect", readiness.StartRetried, "keep the data directory")
 		if r.Error == syscall.ENOSPC {
 			break
 		}
@@ -85,7 +85,7 @@ func TestStatusExplainsAStartOnAFullDisk(t *testing.T) {
 	succeed(t, cluster.TakeSpace(control, diskMiB<<20))
 	c.relaunch(0)
 
-	words := []string{"db-0 is suspect", shard.StartRetried, "no space left", "keep the data directory"}
+	words := []string{"db-0 is suspect", readiness.StartRetried, "no space left", "keep the data directory"}
 	c.awaitAdvice(words...)
 	for range 10 { // spans several retries
 		if _, text := runGatewayStatus(t, c.plan.HTTP); !containsAll(text, words) || strings.Contains(text, "empty") {

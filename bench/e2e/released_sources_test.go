@@ -143,5 +143,25 @@ func typeText(t types.Type, p *types.Package) string {
 		t = types.NewSignatureType(nil, nil, nil, unnamed(f.Params()), unnamed(f.Results()), f.Variadic())
 	}
 
-	return types.TypeString(t, types.RelativeTo(p))
+	text := types.TypeString(t, types.RelativeTo(p))
+
+	return qualifiedName.ReplaceAllStringFunc(text, func(name string) string { return nameIn(p, name) })
+}
+
+// qualifiedName matches a type of another of our packages.
+var qualifiedName = regexp.MustCompile(`tandem/[\w/]+\.\w+`)
+
+// nameIn returns the alias that a package has kept for a type that has moved to a subpackage, or else the given name.
+func nameIn(p *types.Package, qualified string) string {
+	for _, name := range p.Scope().Names() {
+		alias, ok := p.Scope().Lookup(name).(*types.TypeName)
+		if !ok || !alias.IsAlias() || !strings.HasPrefix(qualified, p.Path()+"/") {
+			continue
+		}
+		if types.Unalias(alias.Type()).String() == qualified {
+			return name
+		}
+	}
+
+	return qualified
 }

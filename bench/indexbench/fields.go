@@ -23,7 +23,7 @@ import (
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/wire/proc"
 )
 
@@ -157,7 +157,7 @@ func (c fieldsCommand) Run(ctx context.Context) error {
 		return check.Announce(verdicts)
 	}
 
-	space, err := judgeSpace(*all)
+	sizes, err := judgeSpace(*all)
 	err = cmp.Or(err, setIndexes(ctx, all, writtenIndex), setIndexes(ctx, &sites[len(sites)-1], ""))
 	if err = cmp.Or(err, rig.Sleep(ctx, c.Rest)); err != nil {
 		return err
@@ -170,7 +170,7 @@ func (c fieldsCommand) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return check.Announce(slices.Concat(verdicts, space, roles, writes))
+	return check.Announce(slices.Concat(verdicts, sizes, roles, writes))
 }
 
 // announceIfWrong turns the error of a wrong response into a verdict.
@@ -240,11 +240,11 @@ func compact(ctx context.Context, sites []site) error {
 		}
 
 		for _, node := range result.Nodes {
-			if node.State == shard.PurgeFailed {
+			if node.State == space.PurgeFailed {
 				return fmt.Errorf("purge %s: %s", node.Name, node.Detail)
 			}
 		}
-		if slices.ContainsFunc(result.Nodes, func(node api.NodePurge) bool { return node.State != shard.PurgeDone }) {
+		if slices.ContainsFunc(result.Nodes, func(node api.NodePurge) bool { return node.State != space.PurgeDone }) {
 			pending = append(pending, s)
 		}
 	}

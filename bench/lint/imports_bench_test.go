@@ -28,7 +28,7 @@ var benchRows = map[string]row{
 
 	"bench/inspect/frametext": {imports: []string{"wire", "internal/ndjson"}},
 
-	"bench":          {imports: with(benchBase, "bench/...", "client/httpapi", "gateway/api")},
+	"bench":          {imports: with(benchBase, "bench/...", "client/httpapi", "gateway/api", "shard/space")},
 	"bench/e2e":      {},
 	"bench/rig":      {imports: with(benchBase, "internal/scratch")},
 	"bench/workload": {imports: []string{"shard/attributes", "bench/callers/loop"}},
@@ -39,10 +39,11 @@ var benchRows = map[string]row{
 	"bench/fault":  {imports: with(benchLoad, "wire/textapi")},
 	"bench/report": {imports: with(benchLoad, "bench/check")},
 
-	"bench/indexbench": {imports: with(benchLoad, "bench/check", "bench/report", "gateway/api", "client/httpapi")},
-	"bench/overload":   {imports: with(benchLoad, "bench/callers/...", "bench/check", "bench/report")},
+	"bench/indexbench": {imports: with(benchLoad, "bench/check", "bench/report", "gateway/api", "client/httpapi",
+		"shard/space")},
+	"bench/overload": {imports: with(benchLoad, "bench/callers/...", "bench/check", "bench/report")},
 	"bench/chaos": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "client/httpapi",
 		"gateway/api", "wire/textapi")},
 	"bench/soak": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "wire/textapi", "gateway/api",
-		"client/httpapi")},
+		"client/httpapi", "shard/space")},
 }

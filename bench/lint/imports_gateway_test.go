@@ -2,11 +2,11 @@ package lint
 
 // gatewayBase is what the packages of the gateway's server may import.
 var gatewayBase = []string{"wire/...", "shard", "shard/admit", "shard/feed", "shard/attributes", "shard/search",
-	"shard/unique", "shard/spare", "shard/index", "internal/delays"}
+	"shard/unique", "shard/spare", "shard/index", "shard/space", "shard/readiness", "internal/delays"}
 
 var gatewayRows = map[string]row{
 	"gateway":           {imports: with(gatewayBase, "gateway/...", "cli")}, // "gateway import" and the like
-	"gateway/api":       {imports: []string{"wire", "shard", "shard/attributes", "shard/search"}},
+	"gateway/api":       {imports: []string{"wire", "shard", "shard/attributes", "shard/search", "shard/readiness"}},
 	"gateway/metrics":   {imports: with(gatewayBase, "gateway/router")},
 	"gateway/auth":      {imports: gatewayBase},
 	"gateway/admission": {imports: with(gatewayBase, "gateway/metrics", "gateway/router")},

@@ -3,17 +3,17 @@ package lint
 // nodeBase is what every package above the storage layer may import.
 var nodeBase = []string{"wire/...", "shard", "shard/replica", "shard/lease", "shard/views", "shard/index", "shard/lag",
 	"shard/attributes", "shard/search", "shard/unique", "shard/healing", "shard/admit", "node/store", "node/wal",
-	"internal/delays", "internal/ndjson"}
+	"shard/space", "shard/diskhealth", "shard/readiness", "shard/walcheck", "internal/delays", "internal/ndjson"}
 
 var nodeRows = map[string]row{
 	"node/wal": {pure: true},
 	"node/store": {imports: []string{"shard", "shard/replica", "shard/views", "shard/index", "node/wal",
-		"internal/shell", "internal/unpack"},
+		"internal/shell", "internal/unpack", "shard/space", "shard/walcheck"},
 		libraries: []string{rocksDB}, banned: []string{"net"}},
 	"node/migrate": {tool: true, imports: []string{"shard", "shard/views", "node/store", "wire/proc", "internal/unpack"},
 		libraries: []string{rocksDB, raft}, banned: []string{"net"}},
 	"node/recovery": {tool: true, imports: []string{"shard", "shard/views", "shard/index", "node/store", "node/wal",
-		"wire", "internal/shell"}, banned: []string{"net"}},
+		"wire", "internal/shell", "shard/walcheck"}, banned: []string{"net"}},
 
 	"node/internal/cgroup": {},
 

@@ -11,7 +11,7 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // feature is something that is used during the faults of every round.
@@ -106,12 +106,12 @@ func purge(s scene) (finalCheck, error) {
 		for _, node := range result.Nodes {
 			switch {
 			case purged[node.Name]:
-			case node.State == shard.PurgeDone:
+			case node.State == space.PurgeDone:
 				purged[node.Name] = true
 				s.did[didPurge]++
 			default:
 				err = errors.Join(err, fmt.Errorf("%+v", node))
-				if node.State == shard.PurgeFailed && strings.Contains(node.Detail, "repeat") {
+				if node.State == space.PurgeFailed && strings.Contains(node.Detail, "repeat") {
 					id = uuid.NewString() // follow that advice, because a node keeps the result of an id
 				}
 			}

@@ -13,6 +13,8 @@ import (
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
 	"tandem/shard"
+	"tandem/shard/readiness"
+	"tandem/shard/space"
 	"tandem/wire/textapi"
 )
 
@@ -129,15 +131,15 @@ func TestOnlyADeadNodeIsToBeStarted(t *testing.T) {
 func TestDiagnose(t *testing.T) {
 	live := func(name string) api.NodeOverview { return api.NodeOverview{Name: name, State: "live", Build: "v1"} }
 	corrupt := live("db-1")
-	corrupt.FailingChecks = []api.CheckResult{{Name: "copies", Reason: "the only whole copy is damaged; " + shard.AskOperator}}
+	corrupt.FailingChecks = []api.CheckResult{{Name: "copies", Reason: "the only whole copy is damaged; " + readiness.AskOperator}}
 	wiped, replaced := live("db-1"), live("db-1")
-	wiped.FailingChecks = []api.CheckResult{{Name: "views", Reason: shard.NoMember + "; " + shard.AskOperator}}
+	wiped.FailingChecks = []api.CheckResult{{Name: "views", Reason: readiness.NoMember + "; " + readiness.AskOperator}}
 	replaced.FailingChecks = []api.CheckResult{{Name: "peers", Reason: "node db-2: store: " + shard.StoreReplaced + " of store 1"}}
-	wiped.Cause, replaced.Mismatches = shard.CauseNoMember, []shard.Misfit{shard.OtherStore}
+	wiped.Cause, replaced.Mismatches = readiness.CauseNoMember, []shard.Misfit{shard.OtherStore}
 	dead, newer, full := api.NodeOverview{Name: "db-1", State: "dead", Reason: "refused"}, live("db-1"), live("db-1")
 	newer.Build, full.Disk = "v2", api.DiskStatus{Free: 1 << 20, Size: 1 << 30}
 	cramped := live("db-1")
-	cramped.Repair.NoRoom = shard.NoRoomToStage + ": 7 MiB more must be free"
+	cramped.Repair.NoRoom = space.NoRoomToStage + ": 7 MiB more must be free"
 	served := api.ShardOverview{Shard: 3, Leader: "db-0", Backup: "db-1", InSync: true, Served: true}
 	alone, unserved := served, served
 	alone.InSync, unserved.Served = false, false
@@ -275,19 +277,19 @@ func TestEventsThatMayFillTheDiskAreReported(t *testing.T) {
 
 // A node gets the same advice for its codes as one of an earlier release does for its phrases.
 func TestAdviceMatchesReason(t *testing.T) {
-	rejected := func(in shard.Misfit) shard.NodeStatus {
-		return shard.NodeStatus{Learnt: true, Refused: map[string]string{"node db-2": string(in) + ": details"}}
+	rejected := func(in shard.Misfit) readiness.NodeStatus {
+		return readiness.NodeStatus{Learnt: true, Refused: map[string]string{"node db-2": string(in) + ": details"}}
 	}
 
 	for want, c := range map[string]struct {
-		status shard.NodeStatus
+		status readiness.NodeStatus
 		nodes  int // how many of the three nodes have this status
 	}{
-		"wait: it joins":                  {shard.NodeStatus{Joins: true}, 1},
-		"keep the data directory":         {shard.NodeStatus{Waiting: shard.StartRetried, DiskError: true}, 1},
-		"move its data directory away":    {shard.NodeStatus{Replaced: shard.StoreReplaced}, 1},
-		"half of the nodes or more":       {shard.NodeStatus{Joins: true}, 2},
-		"start any dead node":             {shard.NodeStatus{Learnt: true, Damaged: []shard.DamagedCopy{{Leads: true}}}, 1},
+		"wait: it joins":                  {readiness.NodeStatus{Joins: true}, 1},
+		"keep the data directory":         {readiness.NodeStatus{Waiting: readiness.StartRetried, DiskError: true}, 1},
+		"move its data directory away":    {readiness.NodeStatus{Replaced: shard.StoreReplaced}, 1},
+		"half of the nodes or more":       {readiness.NodeStatus{Joins: true}, 2},
+		"start any dead node":             {readiness.NodeStatus{Learnt: true, Damaged: []readiness.DamagedCopy{{Leads: true}}}, 1},
 		"upgrade the older side":          {rejected(shard.OtherVersion), 1},
 		"also needs an empty directory":   {rejected(shard.OtherRing), 1},
 		"another cluster's data":          {rejected(shard.OtherIncarnation), 1},
@@ -295,11 +297,11 @@ func TestAdviceMatchesReason(t *testing.T) {
 		"stop a node that was drained":    {rejected(shard.OtherName), 1},
 		"check --name":                    {rejected(shard.OtherName), 1},
 		"a valid certificate":             {rejected(shard.OtherCertificate), 1},
-		"more than half of the nodes run": {shard.NodeStatus{}, 3},
+		"more than half of the nodes run": {readiness.NodeStatus{}, 3},
 	} {
 		released := textapi.Status{Refused: c.status.Refused}
-		coded := textapi.Status{Refused: c.status.Refused, Cause: new(shard.CauseOf(c.status))}
-		for _, check := range shard.NodeChecks(c.status) {
+		coded := textapi.Status{Refused: c.status.Refused, Cause: new(readiness.CauseOf(c.status))}
+		for _, check := range readiness.NodeChecks(c.status) {
 			if check.Reason != "" {
 				released.Checks = append(released.Checks, textapi.CheckResult{Name: check.Name, Reason: check.Reason})
 				coded.Checks = append(coded.Checks, textapi.CheckResult{Name: check.Name, Reason: "reworded"})
@@ -344,7 +346,7 @@ func TestAFormerStoreIsReportedOnce(t *testing.T) {
 			{Status: textapi.Status{Ready: true, Refused: map[string]string{c.peer: c.rejection},
 				Checks: []textapi.CheckResult{{Name: "peers"}}}},
 			{Status: textapi.Status{Ready: true}},
-			{Status: textapi.Status{Node: "db-2", Cause: new(shard.CauseReplaced), LeftOut: c.leftOut,
+			{Status: textapi.Status{Node: "db-2", Cause: new(readiness.CauseReplaced), LeftOut: c.leftOut,
 				Refused: map[string]string{"to node db-0": "store: …"},
 				Checks:  []textapi.CheckResult{{Name: "views"}, {Name: "shards"}, {Name: "peers"}}}},
 		}
@@ -359,7 +361,7 @@ func TestAFormerStoreIsReportedOnce(t *testing.T) {
 
 func TestNoFormerStoreIsEmptiedWhileAShardIsDown(t *testing.T) {
 	for _, n := range []api.NodeOverview{{}, {LeftOut: true}, {LeftOut: true, Forked: true}} {
-		n.State, n.Cause = stateSuspect, shard.CauseReplaced
+		n.State, n.Cause = stateSuspect, readiness.CauseReplaced
 		n.FailingChecks = []api.CheckResult{{Name: "views"}}
 		o := api.Overview{Nodes: []api.NodeOverview{n, n, {State: stateLive}}, Shards: []api.ShardOverview{{}}}
 
@@ -375,7 +377,7 @@ func TestAConnectedLeaderNeedNotServe(t *testing.T) {
 	set := &router.ViewSet{Nodes: make([]router.Node, 2), Views: []shard.View{{Backup: 1, InSync: true}}}
 	for name, leader := range map[string]nodeReport{
 		"no replica": {},
-		"a new store": {Status: textapi.Status{Cause: new(shard.CauseNoMember)},
+		"a new store": {Status: textapi.Status{Cause: new(readiness.CauseNoMember)},
 			Shards: []replicaStatus{{Role: "leader"}}},
 		"a former role": {Shards: []replicaStatus{{Role: "backup", Stalled: true}}},
 	} {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"tandem/gateway/api"
-	"tandem/shard"
+	"tandem/shard/readiness"
 	"tandem/wire/textapi"
 )
 
@@ -24,7 +24,7 @@ func isLeftOut(name string, reports []nodeReport) bool {
 
 // needsEmptyStore reports whether a node was left out, and is not joining with a new store yet.
 func needsEmptyStore(n api.NodeOverview) bool {
-	return n.LeftOut && (n.State == stateDead || n.Cause == shard.CauseReplaced)
+	return n.LeftOut && (n.State == stateDead || n.Cause == readiness.CauseReplaced)
 }
 
 // leftOutAction returns the advice for a node that needs an empty store. down says whether any shard is unserved.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tandem/gateway/api"
-	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )
@@ -60,7 +60,7 @@ func TestAWaitingOperationSaysWhatToDo(t *testing.T) {
 		waits string
 	}{
 		"start db-1; if it is gone for good, run `tandem nodes drain db-1`": {false, ""},
-		"free up space on db-1":                          {true, shard.NoRoomToStage},
+		"free up space on db-1":                          {true, space.NoRoomToStage},
 		"no progress for 15s: shard 0 is being repaired": {true, "any other cause"},
 	} {
 		o := &api.NodeOperation{Waiting: "shard 0 is being repaired"}
@@ -79,8 +79,8 @@ func TestOnlyAReleasedNodesWordsShowALackOfRoom(t *testing.T) {
 	for response, want := range map[string]bool{
 		`{"waits":"other words","noRoom":true}`:                  true,
 		`{"waits":"other words"}`:                                false,
-		`{"waits":"` + shard.NoRoomToStage + `","noRoom":false}`: false,
-		`{"waits":"` + shard.NoRoomToStage + `"}`:                true,
+		`{"waits":"` + space.NoRoomToStage + `","noRoom":false}`: false,
+		`{"waits":"` + space.NoRoomToStage + `"}`:                true,
 	} {
 		var repair repairStatus
 		if err := json.Unmarshal([]byte(response), &repair); err != nil || lacksRoom(repair) != want {

@@ -11,6 +11,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/router"
 	"tandem/shard"
+	"tandem/shard/readiness"
 	"tandem/wire/peer"
 	"tandem/wire/proc"
 	"tandem/wire/textapi"
@@ -116,11 +117,11 @@ func TestNodesWithoutReplicasRaiseOnlyRealAlarms(t *testing.T) {
 		want              string
 	}{
 		"not started":         {"joining", stateDead, nil, "", api.HealthOK},
-		"not a member yet":    {"joining", stateSuspect, check("views", shard.NoMember), "", api.HealthOK},
+		"not a member yet":    {"joining", stateSuspect, check("views", readiness.NoMember), "", api.HealthOK},
 		"serves nothing":      {"joining", stateSuspect, check("shards", "none"), "", api.HealthOK},
 		"has a full disk":     {"joining", stateSuspect, check("disk", "full"), "", api.HealthDegraded},
 		"is opening its data": {"joining", stateSuspect, check("data", "waiting"), "", api.HealthOK},
-		"cannot start":        {"joining", stateSuspect, check("data", shard.StartRetried), "", api.HealthDegraded},
+		"cannot start":        {"joining", stateSuspect, check("data", readiness.StartRetried), "", api.HealthDegraded},
 		"has other settings":  {"joining", stateSuspect, nil, shard.OtherShards, api.HealthDegraded},
 		"stopped early":       {"leaving", stateDead, nil, "", api.HealthOK},
 		"removed from Raft":   {"leaving", stateSuspect, check("views", shard.StoreReplaced), "", api.HealthOK},

@@ -6,6 +6,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/wire/peer"
 )
 
@@ -36,11 +37,11 @@ func purgeNode(cluster Cluster, slot shard.Slot, id string) api.NodePurge {
 	_, err := exchange(cluster, peer.RouteTo(cluster.Router.Book, slot), purgeTimeout, []string{"PURGE " + id}, &p)
 	switch {
 	case errors.Is(err, errRejected): // the node has not opened its data yet, or its release has no PURGE
-		p.State, p.Detail = shard.PurgeFailed, err.Error()+hint
+		p.State, p.Detail = space.PurgeFailed, err.Error()+hint
 	case err != nil:
 		p.State, p.Detail = purgeUnreachable, err.Error()+hint
 	case p.State == "":
-		p.State, p.Detail = shard.PurgeFailed, errNotNode.Error()
+		p.State, p.Detail = space.PurgeFailed, errNotNode.Error()
 	}
 	p.Name = slot.Name
 

@@ -4,21 +4,23 @@ import (
 	"strings"
 
 	"tandem/shard"
+	"tandem/shard/readiness"
+	"tandem/shard/space"
 	"tandem/wire/textapi"
 )
 
 // releasedPhrases has the phrases that stand for causes in the reports of releases that send no codes.
 var releasedPhrases = []struct {
 	check, phrase string
-	cause         shard.Cause
+	cause         readiness.Cause
 }{
-	{"data", shard.StartRetried, shard.CauseDiskError},
-	{"views", shard.NoMember, shard.CauseNoMember},
-	{"views", shard.StoreReplaced, shard.CauseReplaced},
+	{"data", readiness.StartRetried, readiness.CauseDiskError},
+	{"views", readiness.NoMember, readiness.CauseNoMember},
+	{"views", shard.StoreReplaced, readiness.CauseReplaced},
 }
 
 // causeOf returns the cause that a node reports, or else the one that an earlier release's phrases stand for.
-func causeOf(status textapi.Status) shard.Cause {
+func causeOf(status textapi.Status) readiness.Cause {
 	if status.Cause != nil {
 		return *status.Cause
 	}
@@ -37,7 +39,9 @@ func causeOf(status textapi.Status) shard.Cause {
 // withoutOfflineAdvice removes the command that a node names for the sake of released gateways. A node cannot know
 // whether its copy is the best one.
 func withoutOfflineAdvice(reason string) string {
-	return strings.NewReplacer(shard.AskOperator, "an operator must decide", shard.AfterComparing, "").Replace(reason)
+	replacer := strings.NewReplacer(readiness.AskOperator, "an operator must decide", readiness.AfterComparing, "")
+
+	return replacer.Replace(reason)
 }
 
 // lacksCommand reports whether a node's rejection says that its release does not have a command.
@@ -56,5 +60,5 @@ func lacksRoom(repair repairStatus) bool {
 		return *repair.NoRoom
 	}
 
-	return strings.HasPrefix(repair.Waits, shard.NoRoomToStage)
+	return strings.HasPrefix(repair.Waits, space.NoRoomToStage)
 }

@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"testing"
 
-	"tandem/shard"
+	"tandem/shard/readiness"
 	"tandem/wire/textapi"
 )
 
 // oldestStatus has every key of STATUS in v0.2.0, the oldest release that can run beside this one.
-const oldestStatus = `{"backs":8,"build":"v0.2.0","checks":[{"name":"views","ok":false,"reason":"` + shard.NoMember +
+const oldestStatus = `{"backs":8,"build":"v0.2.0","checks":[{"name":"views","ok":false,"reason":"` + readiness.NoMember +
 	`"}],"cluster":"tandem","connections":{"closedUnread":0,"most":1024,"open":5},` +
 	`"disk":{"state":"healthy","free":1,"size":2},"errors":{"an error":1},"grace":"60ms",` +
 	`"incarnation":"01020300-0000-0000-0000-000000000000","leads":8,"lease":"240ms","logDropped":0,` +
@@ -24,8 +24,8 @@ func TestTheOldestReleasesStatusIsUnderstood(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := causeOf(status); got != shard.CauseNoMember {
-		t.Errorf("cause: got %q, want %q", got, shard.CauseNoMember)
+	if got := causeOf(status); got != readiness.CauseNoMember {
+		t.Errorf("cause: got %q, want %q", got, readiness.CauseNoMember)
 	}
 	if got := textapi.RaftLeader(&status); got != "db-1" {
 		t.Errorf("Raft leader: got %q, want db-1", got)

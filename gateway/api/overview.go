@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/shard/readiness"
 )
 
 // Finding is a fault in the cluster, and the action that an operator should take.
@@ -112,11 +113,11 @@ type NodeOverview struct {
 	Healing *Healing `json:"healing,omitempty"` // nil unless the node is dead or sick, or waits for its share
 
 	// Only the findings use these.
-	Events     EventSpace     `json:"-"`
-	Cause      shard.Cause    `json:"-"`
-	LeftOut    bool           `json:"-"` // a recovery has left the node out, and no new store of it has joined
-	Forked     bool           `json:"-"` // it was left out by a majority with a stale copy instead
-	Mismatches []shard.Misfit `json:"-"` // of the handshakes that are being rejected
+	Events     EventSpace      `json:"-"`
+	Cause      readiness.Cause `json:"-"`
+	LeftOut    bool            `json:"-"` // a recovery has left the node out, and no new store of it has joined
+	Forked     bool            `json:"-"` // it was left out by a majority with a stale copy instead
+	Mismatches []shard.Misfit  `json:"-"` // of the handshakes that are being rejected
 
 	BadCertificate bool `json:"-"` // the node or the gateway rejects the other's certificate
 	NoAddress      bool `json:"-"` // neither the roster nor the gateway's settings say where the node is

@@ -12,6 +12,7 @@ import (
 	"tandem/gateway/router"
 	"tandem/internal/delays"
 	"tandem/shard"
+	"tandem/shard/readiness"
 	"tandem/wire/certs"
 	"tandem/wire/proc"
 )
@@ -249,9 +250,9 @@ func SetNode(m Metrics, name string, up bool, failingChecks string, underReplica
 	}
 
 	m.UnderReplicated.WithLabelValues(name).Set(float64(underReplicated))
-	for _, check := range shard.NodeCheckNames {
+	for _, check := range readiness.NodeCheckNames {
 		value := 0.0
-		if shard.FailsCheck(failingChecks, check) {
+		if readiness.FailsCheck(failingChecks, check) {
 			value = 1
 		}
 		m.FailingChecks.WithLabelValues(name, check).Set(value)

@@ -12,6 +12,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/shard/index"
+	"tandem/shard/space"
 	"tandem/wire/textapi"
 )
 
@@ -244,7 +245,7 @@ func changeIndex(noun, verb string) handler {
 		case creates && projection.NeedsForce && c.query.Get("force") != "true":
 			return problem(api.CodeNeedsForce, fmt.Sprintf("with the index %s, the cluster would take %d MiB, which is "+
 				"%.2f times the users' size as JSON; to exceed %d times, pass force=true (--force on the command line)",
-				c.pathID, projection.TotalBytes>>20, projection.Ratio, shard.MaxSpaceRatio))
+				c.pathID, projection.TotalBytes>>20, projection.Ratio, space.MaxRatio))
 		}
 
 		command := noun + " " + verb
@@ -267,7 +268,7 @@ func changeIndex(noun, verb string) handler {
 // requests for that id with its progress. The gateway therefore keeps no state. A node that has restarted begins the
 // purge again at the next request.
 func servePurge(service *Service, c *call) response {
-	if err := shard.CheckPurgeID(c.pathID); err != nil {
+	if err := space.CheckPurgeID(c.pathID); err != nil {
 		return problem(api.CodeInvalidParameter, err.Error())
 	}
 

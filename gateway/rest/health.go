@@ -8,6 +8,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/router"
 	"tandem/shard"
+	"tandem/shard/readiness"
 	"tandem/wire/host"
 )
 
@@ -27,7 +28,7 @@ func serveLiveness(*Service, *call) response {
 func serveHealth(service *Service, c *call) response {
 	views := service.Router.Views.Load()
 
-	var state shard.GatewayStatus
+	var state readiness.GatewayStatus
 	if views.Cluster == [16]byte{} {
 		state.Unknown = "no node has reported its cluster yet"
 		if views.Late && views.Reported != "" {
@@ -35,9 +36,9 @@ func serveHealth(service *Service, c *call) response {
 		}
 	}
 
-	readiness := api.Readiness{Nodes: map[string]api.NodeHealth{}}
-	var names []string          // the names of the nodes in state, in the same order
-	var all shard.GatewayStatus // the state of every node, indexed by node number
+	report := api.Readiness{Nodes: map[string]api.NodeHealth{}}
+	var names []string              // the names of the nodes in state, in the same order
+	var all readiness.GatewayStatus // the state of every node, indexed by node number
 	for i, node := range router.NodeStates(service.Router, views) {
 		all.Up = append(all.Up, node.Up)
 		all.Lacks = append(all.Lacks, node.FailingChecks)
@@ -46,7 +47,7 @@ func serveHealth(service *Service, c *call) response {
 		}
 
 		name := views.Nodes[i].Name
-		readiness.Nodes[name] = node
+		report.Nodes[name] = node
 
 		// A joining or leaving node without replicas is left out of the checks, whether it is up or down. The exception
 		// is a node whose handshake was rejected, because an operator must fix that.
@@ -63,42 +64,42 @@ func serveHealth(service *Service, c *call) response {
 		state.Lacks = append(state.Lacks, node.FailingChecks)
 		state.Refused = append(state.Refused, mismatch)
 	}
-	readiness.Leaderless = shard.Leaderless(views.Views, shard.Serving(all))
+	report.Leaderless = shard.Leaderless(views.Views, readiness.Serving(all))
 
 	// The check of the shards depends only on whether their leaders are reachable. It ignores the failing checks that
 	// nodes report about themselves, because those reports can be half a second old.
 	unreachable := shard.Leaderless(views.Views, all.Up)
-	checks := append(shard.GatewayChecks(state, names, unreachable), processChecks(service)...)
+	checks := append(readiness.GatewayChecks(state, names, unreachable), processChecks(service)...)
 	for _, check := range checks {
 		if c.query.Has("verbose") || check.Reason != "" {
 			result := api.CheckResult{Name: check.Name, OK: check.Reason == "", Reason: check.Reason}
-			readiness.Checks = append(readiness.Checks, result)
+			report.Checks = append(report.Checks, result)
 		}
 	}
 
 	if c.req.URL.Path == "/healthz" {
-		readiness.Ready = shard.Ready(checks)
+		report.Ready = readiness.Ready(checks)
 	} else {
-		readiness.Ready = shard.GatewayUseful(state, checks)
+		report.Ready = readiness.GatewayUseful(state, checks)
 	}
 
 	var body bytes.Buffer
 	encoder := json.NewEncoder(&body)
 	encoder.SetEscapeHTML(false) // keep the reasons readable
-	if err := encoder.Encode(readiness); err != nil {
+	if err := encoder.Encode(report); err != nil {
 		return problem(api.CodeInternal, err.Error())
 	}
 
-	if !readiness.Ready {
+	if !report.Ready {
 		return response{status: http.StatusServiceUnavailable, body: body.Bytes()}
 	}
 	return response{status: http.StatusOK, body: body.Bytes()}
 }
 
 // processChecks returns the checks that concern this process rather than the cluster.
-func processChecks(service *Service) (checks []shard.Check) {
+func processChecks(service *Service) (checks []readiness.Check) {
 	if service.HasKeys != nil {
-		keys := shard.Check{Name: "keys"}
+		keys := readiness.Check{Name: "keys"}
 		if !host.IsClosed(service.HasKeys) { // the reason omits the URL, because anyone may read this response
 			keys.Reason = "JWT keys not loaded from --jwt-jwks yet; see the gateway's log"
 		}
@@ -106,7 +107,7 @@ func processChecks(service *Service) (checks []shard.Check) {
 	}
 
 	if host.IsClosed(service.Draining) {
-		checks = append(checks, shard.Check{Name: "running", Reason: "this gateway is stopping"})
+		checks = append(checks, readiness.Check{Name: "running", Reason: "this gateway is stopping"})
 	}
 
 	return checks

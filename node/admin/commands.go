@@ -5,6 +5,8 @@ import (
 	"tandem/node/status"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/readiness"
+	"tandem/shard/space"
 )
 
 // maxResults is the max number of users, WAL entries or connections in a response to LIST, WAL or CONNS.
@@ -78,13 +80,13 @@ func handleReady(wiring *bus.Wiring, _ []string) any {
 		health = status.Node(&wiring.Node, &wiring.Storage, &wiring.Peers, replicas, views)
 	}
 
-	checks := shard.NodeChecks(health)
-	return status.Readiness{Node: wiring.Config.Name, Ready: shard.Ready(checks), Checks: status.CheckResults(checks)}
+	checks := readiness.NodeChecks(health)
+	return status.Readiness{Node: wiring.Config.Name, Ready: readiness.Ready(checks), Checks: status.CheckResults(checks)}
 }
 
 // handlePurge starts a purge, or reports its progress if a purge with the given id was already requested.
 func handlePurge(wiring *bus.Wiring, args []string) any {
-	if err := shard.CheckPurgeID(args[0]); err != nil {
+	if err := space.CheckPurgeID(args[0]); err != nil {
 		return ErrorResponse{err.Error(), "PURGE id"}
 	}
 

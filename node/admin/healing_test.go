@@ -7,6 +7,7 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/healing"
+	"tandem/shard/space"
 	"tandem/shard/views"
 	"tandem/wire/textapi"
 )
@@ -30,7 +31,7 @@ func TestDescribeHealing(t *testing.T) {
 		surveys                bool
 		want                   textapi.Healing
 	}{
-		{whole, shard.Forever, 99 * second, 0, false, textapi.Healing{State: "off"}},
+		{whole, space.Forever, 99 * second, 0, false, textapi.Healing{State: "off"}},
 		{whole, 60 * second, second, 0, false, textapi.Healing{State: "pending", Seconds: 59}},
 		{whole, 60 * second, 60 * second, 0, true, textapi.Healing{State: "waiting", Reason: "full"}},
 		{running, 60 * second, 61 * second, 0, true, textapi.Healing{State: "running"}},

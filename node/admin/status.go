@@ -11,6 +11,7 @@ import (
 	"tandem/node/status"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/readiness"
 	"tandem/wire/certs"
 	"tandem/wire/host"
 	"tandem/wire/textapi"
@@ -40,16 +41,16 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 
 	if !node.Started { // the loops that the remaining sections come from are not running
 		health := status.Starting(node)
-		s.Cause = new(shard.CauseOf(health))
-		s.Checks = status.CheckResults(shard.NodeChecks(health))
+		s.Cause = new(readiness.CauseOf(health))
+		s.Checks = status.CheckResults(readiness.NodeChecks(health))
 		return s
 	}
 
 	views := bus.InspectViews(&wiring.Peers)
 	health := status.Node(node, &wiring.Storage, &wiring.Peers, replicas, views)
-	checks := shard.NodeChecks(health)
-	s.Ready = shard.Ready(checks)
-	s.Cause = new(shard.CauseOf(health))
+	checks := readiness.NodeChecks(health)
+	s.Ready = readiness.Ready(checks)
+	s.Cause = new(readiness.CauseOf(health))
 	s.Checks = status.CheckResults(checks)
 
 	s.Removed = new(hasLeft(wiring))

@@ -13,6 +13,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/lease"
+	"tandem/shard/space"
 	"tandem/shard/views"
 	"tandem/wire/certs"
 	"tandem/wire/host"
@@ -72,7 +73,7 @@ func startWithEverySection(t *testing.T, w *bus.Wiring) {
 	w.Certs = nodeCertificate(t, w)
 	w.Config.Zone = "west"
 	w.Config.EventRetention = "24h"
-	w.Retention = shard.Retention{For: int64(24 * time.Hour), MaxBytes: 1 << 20}
+	w.Retention = space.Retention{For: int64(24 * time.Hour), MaxBytes: 1 << 20}
 	w.EventLogs.Store(&[]bus.EventLog{{Bytes: 100}, {Bytes: 20}})
 	w.Origin.Store(&bus.Origin{Incarnation: [16]byte{1, 2, 3}, Recovered: 4})
 	w.Standstill.Store(&lease.Leap{At: host.Clock(), By: int64(400 * time.Millisecond)})

@@ -7,7 +7,9 @@ import (
 	"tandem/internal/delays"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/diskhealth"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 	"tandem/wire/textapi"
 )
 
@@ -75,7 +77,7 @@ type Storage struct {
 	FormerStores *atomic.Pointer[[]string]
 }
 
-// Room returns how many more bytes a witness's suffixes or a staged snapshot may take; see shard.Room. The WAL that is
+// Room returns how many more bytes a witness's suffixes or a staged snapshot may take; see space.Room. The WAL that is
 // kept for repairs counts as free, because it yields to them. Room asks the file system, so it may block.
 func Room(storage *Storage) int64 {
 	free, total := store.DiskSpace(storage.DB)
@@ -90,7 +92,7 @@ func RoomOf(storage *Storage, free, total uint64) int64 {
 		}
 	}
 
-	return shard.Room(free+*storage.OptionalWAL.Load(), total)
+	return space.Room(free+*storage.OptionalWAL.Load(), total)
 }
 
 // Flush reports that RocksDB has flushed its memtables to files.
@@ -174,7 +176,7 @@ type Segment struct {
 // WALHold names the part of the WAL that must not be pruned, because the repair of a peer's replicas needs it.
 type WALHold struct {
 	Peer int
-	Hold shard.LogHold
+	Hold space.LogHold
 }
 
 // IndexUpdate tells the WAL index which log positions some shards had reached at the WAL batch numbered Sequence.
@@ -206,7 +208,7 @@ const (
 // writes. While WAL writes are in flight, Turn is the turn that started the oldest.
 type DiskReport struct {
 	Loop        DiskLoop
-	Turn        shard.DiskTurn
+	Turn        diskhealth.Turn
 	Took        int64 // duration in ns of the previous turn's write, or 0 if it wrote nothing
 	Entries     int   // number of user writes in the previous turn's write
 	Bytes       int64 // size in the WAL of the previous turn's write
@@ -221,7 +223,7 @@ type DiskStats struct {
 	Seconds, Entries Histogram
 	SlowSyncs        delays.Log
 	Bytes            int64
-	State            shard.DiskState
+	State            diskhealth.State
 	Full             string
 	Blocked          time.Duration // how long requests have waited for the write in flight
 }

@@ -18,6 +18,7 @@ import (
 	"tandem/shard/index"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 	"tandem/wire/certs"
 	"tandem/wire/proc"
 )
@@ -252,7 +253,7 @@ const minHealAfter = 2 * time.Second
 
 func parseHealAfter(text string) (int64, error) {
 	if text == "never" {
-		return shard.Forever, nil
+		return space.Forever, nil
 	}
 
 	d, err := time.ParseDuration(cmp.Or(text, "30m"))
@@ -393,7 +394,7 @@ func checkRetention(c Config) error {
 // ParseRetention returns the value of --event-retention in ns.
 func ParseRetention(text string) (int64, error) {
 	if text == "forever" {
-		return shard.Forever, nil
+		return space.Forever, nil
 	}
 
 	d, err := time.ParseDuration(cmp.Or(text, "0"))
@@ -409,10 +410,10 @@ func ParseRetention(text string) (int64, error) {
 func FormatRetention(ns int64) string { return formatLimit(ns, "forever") }
 
 // Retention returns which events the node keeps. An omitted flag counts as 0.
-func Retention(c Config) shard.Retention {
+func Retention(c Config) space.Retention {
 	duration, _ := ParseRetention(c.EventRetention) // Check has rejected an invalid value
 
-	r := shard.Retention{For: duration}
+	r := space.Retention{For: duration}
 	if c.EventRetentionMB != nil {
 		r.MaxBytes = *c.EventRetentionMB << 20
 	}
@@ -420,7 +421,7 @@ func Retention(c Config) shard.Retention {
 }
 
 // WithRetention returns the settings with r's values for the retention flags that were omitted.
-func WithRetention(c Config, r shard.Retention) Config {
+func WithRetention(c Config, r space.Retention) Config {
 	c.EventRetention = cmp.Or(c.EventRetention, FormatRetention(r.For))
 	c.EventRetentionMB = cmp.Or(c.EventRetentionMB, new(r.MaxBytes>>20))
 

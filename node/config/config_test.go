@@ -12,6 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/wire/proc"
 )
 
@@ -167,10 +168,10 @@ func TestEventRetentionIsParsed(t *testing.T) {
 		return c, err
 	}
 
-	for flags, want := range map[string]shard.Retention{
+	for flags, want := range map[string]space.Retention{
 		"":                     {},
 		"--event-retention=1m": {For: int64(time.Minute)},
-		"--event-retention=forever --event-retention-mb=2": {For: shard.Forever, MaxBytes: 2 << 20},
+		"--event-retention=forever --event-retention-mb=2": {For: space.Forever, MaxBytes: 2 << 20},
 	} {
 		if c, err := parse(flags); err != nil || Retention(c) != want {
 			t.Errorf("%q: got %+v, %v; want %+v", flags, Retention(c), err, want)

@@ -5,7 +5,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/walcheck"
 )
 
 // shardDueBytes is the size at which a shard's backlog is queued to be written to RocksDB.
@@ -16,7 +16,7 @@ const flushMarker = -1
 
 // backlog holds the writes that are in the WAL but not yet in RocksDB, grouped by shard.
 type backlog struct {
-	shards          map[int]shardBacklog // by shard; Raft's writes are under shard.RaftShard
+	shards          map[int]shardBacklog // by shard; Raft's writes are under walcheck.RaftShard
 	bytes           int
 	due             []int // queue of shards to write to RocksDB
 	priority        []int // queue of shards to write early, because a scan is waiting for their writes
@@ -40,7 +40,7 @@ func addParts(b backlog, work bus.RocksDBWork) backlog {
 
 		s := part.Shard
 		if part.Raft {
-			s = shard.RaftShard
+			s = walcheck.RaftShard
 		}
 
 		own := b.shards[s]

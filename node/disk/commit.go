@@ -5,7 +5,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/diskhealth"
 	"tandem/shard/pipeline"
 	"tandem/wire/host"
 )
@@ -13,10 +13,10 @@ import (
 // commit is a group of parts whose write to the WAL is in flight.
 type commit struct {
 	group   []store.Part
-	note    store.SyncNote // identifies the batch
-	payload int64          // size of the batch
-	bytes   int64          // its size in the WAL, with padding
-	turn    shard.DiskTurn // the turn that started the write
+	note    store.SyncNote  // identifies the batch
+	payload int64           // size of the batch
+	bytes   int64           // its size in the WAL, with padding
+	turn    diskhealth.Turn // the turn that started the write
 }
 
 // isExclusive reports whether the write of w.group may overlap no other. Without direct I/O none may, because Linux
@@ -151,14 +151,14 @@ func finishCommit(w *walLoop, positions []bus.StoredPosition, now int64) bus.Dis
 	w.flush.lastWrite = now
 
 	// Begin a new turn, so that this write and the one that has waited for it do not look like one slow write.
-	w.turn = shard.WatchTurn(shard.DiskTurn{Began: now}, w.turn.Blocking > 0 && len(w.group) > 0, now)
+	w.turn = diskhealth.WatchTurn(diskhealth.Turn{Began: now}, w.turn.Blocking > 0 && len(w.group) > 0, now)
 	report.Turn = oldestTurn(w)
 
 	return report
 }
 
 // oldestTurn returns the turn that RunHealth must time: that of the oldest write in flight, or else the current one.
-func oldestTurn(w *walLoop) shard.DiskTurn {
+func oldestTurn(w *walLoop) diskhealth.Turn {
 	if len(w.commits) > 0 {
 		return w.commits[0].turn
 	}

@@ -16,6 +16,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 )
 
 // startDisk runs the loops that write to a store, and returns the channel on which they report to the replicas.
@@ -257,7 +258,7 @@ func TestLostWritesAreDroppedOnlyOnceTheyAreSetAside(t *testing.T) {
 	if aside := *w.Aside.Load(); len(aside) != 1 || !aside[0].LostWrites {
 		t.Errorf("got the dropped copies %+v, want one with lost writes", aside)
 	}
-	if got, want := bus.RoomOf(&w.Storage, 1<<30, 1<<31), shard.Room(1<<30, 1<<31); got != want {
+	if got, want := bus.RoomOf(&w.Storage, 1<<30, 1<<31), space.Room(1<<30, 1<<31); got != want {
 		t.Errorf("got %d bytes of room, want %d: the copy never yields", got, want)
 	}
 }

@@ -3,7 +3,7 @@ package disk
 import (
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // flushState tracks how far RocksDB's table files are behind the WAL.
@@ -49,8 +49,8 @@ func advanceFlush(w *walLoop, work *walWork) {
 // flushIfDue asks the RocksDB loop to flush all batches up to sequence, if a flush is due and none is in flight.
 func flushIfDue(storage *bus.Storage, flush flushState, sequence uint64, now int64) flushState {
 	stored := flush.last.StoredBytes
-	due := flush.due || shard.NeedsFlush(flush.bytes, stored, now-flush.lastWrite) ||
-		shard.FlushFreesLog(flush.bytes, stored, now-flush.firstWrite)
+	due := flush.due || space.NeedsFlush(flush.bytes, stored, now-flush.lastWrite) ||
+		space.FlushFreesLog(flush.bytes, stored, now-flush.firstWrite)
 	if due && !flush.inFlight {
 		flush.inFlight = true
 		flush.due = false

@@ -9,11 +9,11 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/status"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/diskhealth"
 )
 
 // monitoredWiring returns a wiring with RunHealth running, and the disk states that a lease loop would receive.
-func monitoredWiring(t *testing.T) (*bus.Wiring, <-chan shard.DiskState) {
+func monitoredWiring(t *testing.T) (*bus.Wiring, <-chan diskhealth.State) {
 	t.Helper()
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	w.Config.SlowDisk = 10 * time.Millisecond
@@ -27,7 +27,7 @@ func monitoredWiring(t *testing.T) (*bus.Wiring, <-chan shard.DiskState) {
 
 // expectStalledOnlyAfter is called while a loop hangs in background work. It checks that the disk counts as healthy
 // until request is called, and as stalled from then on.
-func expectStalledOnlyAfter(t *testing.T, states <-chan shard.DiskState, request func()) {
+func expectStalledOnlyAfter(t *testing.T, states <-chan diskhealth.State, request func()) {
 	t.Helper()
 	select {
 	case state := <-states:
@@ -38,8 +38,8 @@ func expectStalledOnlyAfter(t *testing.T, states <-chan shard.DiskState, request
 	request()
 	select {
 	case state := <-states:
-		if state != shard.DiskStalled {
-			t.Fatalf("got disk state %d, want DiskStalled", state)
+		if state != diskhealth.Stalled {
+			t.Fatalf("got disk state %d, want Stalled", state)
 		}
 	case <-time.After(30 * time.Second):
 		t.Fatal("the disk still counts as healthy although a request waits for a hung loop")
@@ -55,8 +55,8 @@ func TestHungDiskSuspendsLeasesOnlyIfANeighbourIsFaster(t *testing.T) {
 			t.Fatal("the hang is not reported")
 		}
 	}
-	if state := <-states; state != shard.DiskStalled {
-		t.Fatalf("without a faster neighbour: got disk state %d, want DiskStalled", state)
+	if state := <-states; state != diskhealth.Stalled {
+		t.Fatalf("without a faster neighbour: got disk state %d, want Stalled", state)
 	}
 	if shown := status.QueryDisk(&w.Storage).State; shown != "slow" {
 		t.Fatalf("without a faster neighbour: the status shows the disk as %s, want slow", shown)
@@ -66,8 +66,8 @@ func TestHungDiskSuspendsLeasesOnlyIfANeighbourIsFaster(t *testing.T) {
 		select {
 		case w.PeerFaster <- struct{}{}:
 		case state := <-states:
-			if state != shard.DiskSlow {
-				t.Fatalf("with a faster neighbour: got disk state %d, want DiskSlow", state)
+			if state != diskhealth.Slow {
+				t.Fatalf("with a faster neighbour: got disk state %d, want Slow", state)
 			}
 			return
 		}

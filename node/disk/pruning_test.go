@@ -13,7 +13,7 @@ import (
 	"tandem/node/config"
 	"tandem/node/nodetest"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // A segment that cannot be removed is retried, along with the later ones. One that is already gone is not an error.
@@ -29,7 +29,7 @@ func TestFailedRemovalIsRetried(t *testing.T) {
 		default:
 			err = errors.Join(err, os.WriteFile(path, []byte("x"), 0o600))
 		}
-		segments = append(segments, bus.Segment{Number: n, Last: n, Bytes: 1, ClosedAt: -2 * shard.KeepLogFor})
+		segments = append(segments, bus.Segment{Number: n, Last: n, Bytes: 1, ClosedAt: -2 * space.KeepLogFor})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -47,10 +47,10 @@ func TestFailedRemovalIsRetried(t *testing.T) {
 
 func TestPruningRespectsHolds(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-	segments := []bus.Segment{{Number: 1, Last: 5, Bytes: 1 << 30, ClosedAt: -shard.KeepLogFor}}
+	segments := []bus.Segment{{Number: 1, Last: 5, Bytes: 1 << 30, ClosedAt: -space.KeepLogFor}}
 
-	hold := shard.LogHold{After: 4, Since: math.MaxInt64, Until: math.MaxInt64}
-	p := Pruning{Flushed: 5, Holds: []shard.LogHold{hold}}
+	hold := space.LogHold{After: 4, Since: math.MaxInt64, Until: math.MaxInt64}
+	p := Pruning{Flushed: 5, Holds: []space.LogHold{hold}}
 	if left := Prune(&wiring.Node, segments, p); len(left) != 1 {
 		t.Error("a segment beyond --wal-keep-mb was removed, although a catch-up needs it")
 	}
@@ -74,7 +74,7 @@ func TestRetiredSegmentsAreNeitherReusedNorKeptForABackup(t *testing.T) {
 		if err := os.WriteFile(store.SegmentPath(node.Config.Data, n), []byte("batch"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		segments = append(segments, bus.Segment{Number: n, Last: n, Bytes: 1, ClosedAt: -2 * shard.KeepLogFor, Retired: n <= 2})
+		segments = append(segments, bus.Segment{Number: n, Last: n, Bytes: 1, ClosedAt: -2 * space.KeepLogFor, Retired: n <= 2})
 	}
 
 	left := Prune(node, segments, Pruning{Flushed: 4, Spare: 1})
@@ -87,7 +87,7 @@ func TestRetiredSegmentsAreNeitherReusedNorKeptForABackup(t *testing.T) {
 func TestAShortageFlushesTheSegmentsThatCouldYield(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	stored := startDisk(t, w)
-	old := []bus.Segment{{Last: 1, Bytes: 7, ClosedAt: -shard.KeepLogFor}}
+	old := []bus.Segment{{Last: 1, Bytes: 7, ClosedAt: -space.KeepLogFor}}
 
 	publishOptional(&w.Storage, old, 0, 0)
 	if got := *w.OptionalWAL.Load(); got != 7 || len(w.FlushWanted) > 0 {

@@ -5,7 +5,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/wire/host"
 )
 
@@ -14,9 +14,9 @@ const headerOnly = 1
 
 // nextSegmentBytes returns the size of the segment that follows a full one. It depends on how fast that was filled.
 func nextSegmentBytes(w *walLoop, filled, now int64) int64 {
-	byRate := shard.NextSegmentBytes(filled, filled, now-w.rotatedAt)
+	byRate := space.NextSegmentBytes(filled, filled, now-w.rotatedAt)
 
-	return max(byRate, shard.LeastSegmentBytes(now-w.userWroteAt))
+	return max(byRate, space.LeastSegmentBytes(now-w.userWroteAt))
 }
 
 // reportFullSegment tells RunPruning about a segment that had no room for the next batch, and which size of spare file
@@ -42,8 +42,8 @@ func mustEndEarly(w *walLoop, work *walWork) bool {
 
 	case work.tick:
 		current := store.StateOf(w.log)
-		oversized := shard.LogIsOversized(work.began-w.userWroteAt, current.Bytes+*w.storage.SurplusWAL.Load())
-		return isSealed(w.sealing) || (oversized && shard.EndsSegmentEarly(work.began-w.rotatedAt, current.Outdated))
+		oversized := space.LogIsOversized(work.began-w.userWroteAt, current.Bytes+*w.storage.SurplusWAL.Load())
+		return isSealed(w.sealing) || (oversized && space.EndsSegmentEarly(work.began-w.rotatedAt, current.Outdated))
 
 	default:
 		// A purge needs the current segment closed even if it has no batch yet: its file may be a reused one that still

@@ -5,7 +5,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // spaceCheckInterval is for how long the WAL loop trusts a check that has found enough space.
@@ -26,7 +26,7 @@ func hasSpace(w *walLoop, now int64) bool {
 	w.spaceCheckedAt = now
 
 	free, size := store.DiskSpace(w.storage.DB)
-	w.flush.due = w.flush.due || shard.FlushEarly(w.flush.bytes, free, size)
+	w.flush.due = w.flush.due || space.FlushEarly(w.flush.bytes, free, size)
 
 	return true
 }
@@ -67,5 +67,5 @@ func awaitSpace(w *walLoop) bool {
 func flushFits(flush flushState, free uint64) bool {
 	const manifest = 512 << 10
 
-	return free >= uint64(flush.payload)+shard.MaxSegmentBytes+manifest
+	return free >= uint64(flush.payload)+space.MaxSegmentBytes+manifest
 }

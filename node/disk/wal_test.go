@@ -12,7 +12,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // A group of writes that wipes a shard is in RocksDB by the time its positions are reported. Raft's writes get no
@@ -93,7 +93,7 @@ func TestRaftsWritesDoNotEnlargeTheWAL(t *testing.T) {
 		<-stored
 		time.Sleep(150 * time.Millisecond)
 	}
-	if closed := <-w.ClosedSegments; closed.Spare > shard.MinSegmentBytes {
+	if closed := <-w.ClosedSegments; closed.Spare > space.MinSegmentBytes {
 		t.Errorf("got the size %d for the next segments, want the smallest", closed.Spare)
 	}
 }
@@ -117,7 +117,7 @@ func TestTheWALShrinksUnderATrickleAfterABurst(t *testing.T) {
 		return stats.LogBytes + stats.LogSpare
 	}
 
-	const allowed = 2 * shard.MaxSegmentBytes // see shard.SpaceLimit
+	const allowed = 2 * space.MaxSegmentBytes // see space.Limit
 	for size() < 2*allowed {
 		write(400)
 	}

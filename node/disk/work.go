@@ -5,7 +5,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/diskhealth"
 	"tandem/wire/host"
 )
 
@@ -28,13 +28,13 @@ type walWork struct {
 // stopTiming tells RunHealth that the turn is over, because the wait for work says nothing about the disk. While writes
 // are in flight, RunHealth goes on timing the oldest of them.
 func stopTiming(w *walLoop) {
-	w.turn = shard.DiskTurn{}
+	w.turn = diskhealth.Turn{}
 	w.storage.DiskHealth <- bus.DiskReport{Turn: oldestTurn(w)}
 }
 
 // startTiming begins the turn for work, and has RunHealth time it unless that is timing an older write.
 func startTiming(w *walLoop, work *walWork) {
-	w.turn = shard.WatchTurn(shard.DiskTurn{Began: work.began}, work.blocking, work.began)
+	w.turn = diskhealth.WatchTurn(diskhealth.Turn{Began: work.began}, work.blocking, work.began)
 	if len(w.commits) == 0 {
 		w.storage.DiskHealth <- bus.DiskReport{Turn: w.turn}
 	}

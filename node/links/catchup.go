@@ -9,12 +9,13 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 	"tandem/wire/host"
 )
 
 const (
 	idleTimeout       = time.Second        // the WAL reader is closed after this long without work
-	holdRenewInterval = int64(time.Second) // well below shard.HoldFor
+	holdRenewInterval = int64(time.Second) // well below space.HoldFor
 )
 
 // catchUpSession is the state of all catch-ups of one peer. Its times are in ns on the node's clock.
@@ -192,16 +193,16 @@ func announceRead(c *catchUpSession, s int, first uint64) {
 }
 
 // renewHold tells the pruning loop which WAL segments to keep for the running catch-ups. Such a hold expires after
-// shard.HoldFor, so it must be renewed.
+// space.HoldFor, so it must be renewed.
 func renewHold(c *catchUpSession, now int64) {
-	hold := shard.LogHold{After: math.MaxUint64, Since: math.MaxInt64, Until: now + shard.HoldFor} // keeps nothing yet
+	hold := space.LogHold{After: math.MaxUint64, Since: math.MaxInt64, Until: now + space.HoldFor} // keeps nothing yet
 
 	for s := range c.requests {
 		fx := &c.requests[s].Effect
 		switch {
 		case c.snapshots[s].scan != nil:
 			// The scan may lack the writes just before openedAt, so the WAL must keep those too.
-			hold.Since = min(hold.Since, c.snapshots[s].openedAt-shard.KeepLogFor)
+			hold.Since = min(hold.Since, c.snapshots[s].openedAt-space.KeepLogFor)
 		case readsWAL(fx):
 			reply := make(chan uint64, 1)
 			c.storage.IndexLookups <- bus.IndexLookup{Shard: s, LSN: fx.LSN, Reply: reply}

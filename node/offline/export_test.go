@@ -13,6 +13,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 )
 
 func TestACopyThatIsSetAsideCanBeExportedUntilItYields(t *testing.T) {
@@ -50,7 +51,7 @@ func TestLeftoversYieldFirstAndLostWritesOnlyToAnOperator(t *testing.T) {
 	}
 
 	for _, want := range [][]string{{leftover}, {uncertain}, nil} {
-		if _, got, err := store.PruneAsideCopies(w.Config.Data, shard.Ages{}, shard.Forever, 1); !slices.Equal(got, want) {
+		if _, got, err := store.PruneAsideCopies(w.Config.Data, shard.Ages{}, space.Forever, 1); !slices.Equal(got, want) {
 			t.Errorf("short of room: removed %q, error %v; want %q", got, err, want)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 )
 
 // acceptShards replaces the replica of each shard with its readable part, and prints a table of the results. A dry run
@@ -51,7 +52,7 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 		fmt.Fprintln(&warnings, describeLoss(s, left))
 
 		if !dryRun && !left.Kept {
-			corrupt := shard.Stake{InTheWay: true, Unmatched: true, NoRoom: shard.Room(store.DiskSpace(d.db)) < 0}
+			corrupt := shard.Stake{InTheWay: true, Unmatched: true, NoRoom: space.Room(store.DiskSpace(d.db)) < 0}
 			if shard.FateOf(corrupt) == shard.Erase {
 				fmt.Fprintf(&warnings, "the old files of shard %d cannot be set aside: the disk is short of room\n", s)
 			} else if aside, err := store.SetCopyAside(d.db, s, replica.Uncertain); err != nil {

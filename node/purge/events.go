@@ -7,7 +7,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // trimsPerFlush is the number of trims of an event log after which its memtable is flushed. Each trim is a range
@@ -47,8 +47,8 @@ func expireEvents(node *bus.Node, log *eventLog, info bus.ReplicaInfo, front sto
 		log.first = max(front.Expired, info.State.Log.Overlay.Written) + 1
 	}
 
-	space, err := store.EventSpaceOf(info.DB, s, log.first)
-	log.bytes = space.Live
+	sizes, err := store.EventSpaceOf(info.DB, s, log.first)
+	log.bytes = sizes.Live
 
 	return err
 }
@@ -64,9 +64,9 @@ func capEvents(log *eventLog, info bus.ReplicaInfo, maxBytes uint64) error {
 
 	var err error
 	excess := sort.Search(int(retained), func(i int) bool {
-		space, sizeErr := store.EventSpaceOf(info.DB, s, log.first+uint64(i))
+		sizes, sizeErr := store.EventSpaceOf(info.DB, s, log.first+uint64(i))
 		err = errors.Join(err, sizeErr)
-		return space.Live <= maxBytes
+		return sizes.Live <= maxBytes
 	})
 	if err != nil || excess == 0 {
 		return err
@@ -80,7 +80,7 @@ func capEvents(log *eventLog, info bus.ReplicaInfo, maxBytes uint64) error {
 }
 
 // firstRetained returns the LSN of the oldest event that a replica keeps. All earlier events are trimmed.
-func firstRetained(retention shard.Retention, log *eventLog) uint64 {
+func firstRetained(retention space.Retention, log *eventLog) uint64 {
 	if retention.For == 0 { // retention is off, so start-up has discarded all events
 		return math.MaxUint64
 	}

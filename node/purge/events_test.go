@@ -11,6 +11,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // storeEvents gives shard 0 one user, and an event log of 2,000 updates of 1 kB. The first 200 are two hours old.
@@ -85,7 +86,7 @@ func TestEventsAreTrimmedByAgeAndSize(t *testing.T) {
 
 func TestPurgeReportsTheEventLog(t *testing.T) {
 	w := nodetest.Unopened(0)
-	w.Retention.For = shard.Forever
+	w.Retention.For = space.Forever
 
 	report := reportPurge(&w.Node, purgeProgress{ended: true}, 0)
 	if len(report.NotCovered) != 1 || !strings.Contains(report.NotCovered[0], "--event-retention") {

@@ -9,6 +9,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/wire/host"
 )
 
@@ -18,7 +19,7 @@ const (
 	maxSweeps      = 3 // max attempts to remove its stale reservations
 	// maxPasses limits the passes of one purge. A purge repeats if a replica moves to this node during a pass.
 	maxPasses    = 3
-	pruneTimeout = shard.KeepLogFor + time.Minute // max wait for the old segments of the WAL to be removed
+	pruneTimeout = space.KeepLogFor + time.Minute // max wait for the old segments of the WAL to be removed
 	scanTimeout  = 15 * time.Minute               // max wait for scans to release replaced files
 )
 
@@ -176,16 +177,16 @@ func purgeShard(handles *bus.Replicas, s int) error {
 		}
 
 		garbage, garbageErr := store.GarbageOf(db, s, info.Users+info.Reserved)
-		space, spaceErr := store.EventSpaceOf(db, s, 0)
+		events, spaceErr := store.EventSpaceOf(db, s, 0)
 		if err := errors.Join(garbageErr, spaceErr); err != nil {
 			return err
 		}
-		if err := store.CheckCompactionSpace(db, shard.RoomWithEvents(garbage, space)); err != nil {
+		if err := store.CheckCompactionSpace(db, space.RoomWithEvents(garbage, events)); err != nil {
 			return err
 		}
 
 		began := time.Now()
-		store.Compact(db, s, shard.AllBuckets())
+		store.Compact(db, s, space.AllBuckets())
 		after := store.TablesOf(db, s)
 		time.Sleep(time.Since(began) / 2)
 

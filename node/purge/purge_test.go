@@ -13,6 +13,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 )
 
 // The states of node 0's replica of a shard.
@@ -149,7 +150,7 @@ func TestPurgeSkipsAReplicaThatLeavesBeforeItsTurn(t *testing.T) {
 // Shard 0 moves away. Its event log must disappear from STATUS and the metrics.
 func TestReclaimForgetsAReplicaThatLeaves(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1)
-	w.Retention.For = shard.Forever
+	w.Retention.For = space.Forever
 	var states atomic.Pointer[[]replica.State]
 	states.Store(&[]replica.State{serving, serving})
 	fakeLoops(t, w, &states)

@@ -9,6 +9,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 	"tandem/wire/host"
 )
 
@@ -21,9 +22,9 @@ const (
 // reclaimState is what RunReclaim remembers about one replica.
 type reclaimState struct {
 	family      uint32 // the column family to which the other fields apply
-	decision    shard.Reclaiming
-	overwriting shard.Overwriting
-	bias        uint64 // see shard.ReclaimAtRest
+	decision    space.Reclaiming
+	overwriting space.Overwriting
+	bias        uint64 // see space.ReclaimAtRest
 	// stamp is the arrival time (store.SnapshotTime) of the last snapshot that settleRefill has cleaned up after.
 	stamp int64
 	// refilled means that a compaction is needed, because the files still hold a cleared index or suffix, or data that a
@@ -37,7 +38,7 @@ type reclaimState struct {
 }
 
 // RunReclaim is the loop that compacts replicas whose deleted or overwritten users cost too much space or scan time
-// (shard.NextReclaim). It reads the tombstone counts from RocksDB, so deletes from before a restart still count. It
+// (space.NextReclaim). It reads the tombstone counts from RocksDB, so deletes from before a restart still count. It
 // compacts one replica at a time and then pauses, to leave disk capacity for requests and RocksDB's own compactions.
 //
 // It also trims the event logs, because the same compactions free the space of trimmed events.
@@ -52,7 +53,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 		time.Sleep(reclaimInterval)
 
 		infos := bus.InspectReplicas(handles)
-		share := shard.EventShare(node.Retention, countEventLogs(infos))
+		share := space.EventShare(node.Retention, countEventLogs(infos))
 		forgetReplaced(replicas, infos)
 
 		for _, info := range infos {
@@ -75,7 +76,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 			}
 
 			if node.Retention.For > 0 && hasEventLog(&info.State) && host.Clock() >= r.events.dueAt {
-				r.events.dueAt = host.Clock() + shard.TrimInterval(node.Retention)
+				r.events.dueAt = host.Clock() + space.TrimInterval(node.Retention)
 
 				front, err := store.FindExpired(info.DB, s, shard.ExpiryOf(*node.Ages.Load(), s, node.Retention))
 				if err == nil {
@@ -96,11 +97,11 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 			if err == nil && settled && !r.refilled {
 				err = capEvents(&r.events, info, share)
 			}
-			if err == nil && info.Now-r.pace.at >= shard.LoadPeriod && info.Now >= pausedUntil {
+			if err == nil && info.Now-r.pace.at >= space.LoadPeriod && info.Now >= pausedUntil {
 				r.pace, err = nextPace(r.pace, info)
-				if r.pace.flushes < shard.UsualFlushes {
+				if r.pace.flushes < space.UsualFlushes {
 					pausedUntil = max(pausedUntil, info.Now-int64(reclaimInterval)) // small shards share one check
-					pausedUntil += shard.CatchUpPause(compactedBytes(info, firstRetained(node.Retention, &r.events)))
+					pausedUntil += space.CatchUpPause(compactedBytes(info, firstRetained(node.Retention, &r.events)))
 				}
 			}
 			var found findings
@@ -198,11 +199,11 @@ func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled
 
 // findings is what a check has found of a replica's deleted or overwritten data.
 type findings struct {
-	garbage shard.Garbage
-	action  shard.ReclaimAction
+	garbage space.Garbage
+	action  space.ReclaimAction
 
-	// For shard.SampleShard.
-	sample  shard.Sample
+	// For space.SampleShard.
+	sample  space.Sample
 	sampled []shard.Record
 }
 
@@ -227,25 +228,25 @@ func inspectGarbage(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (foun
 		return found, err
 	}
 
-	superseded := shard.Superseded(info.State.Log.Applied, info.Users+info.Reserved)
-	r.overwriting, garbage.Overwrites = shard.SettledOverwrites(r.overwriting, superseded, garbage.Bytes, host.Clock())
+	superseded := space.Superseded(info.State.Log.Applied, info.Users+info.Reserved)
+	r.overwriting, garbage.Overwrites = space.SettledOverwrites(r.overwriting, superseded, garbage.Bytes, host.Clock())
 
 	if node.Retention.For > 0 {
-		space, err := store.EventSpaceOf(db, s, firstRetained(node.Retention, &r.events))
+		events, err := store.EventSpaceOf(db, s, firstRetained(node.Retention, &r.events))
 		if err != nil {
 			return found, err
 		}
-		garbage = shard.WithoutEvents(garbage, space)
+		garbage = space.WithoutEvents(garbage, events)
 	}
-	garbage = shard.WithoutSuffix(garbage, &suffix)
+	garbage = space.WithoutSuffix(garbage, suffix.End-suffix.Base, uint64(suffix.Bytes))
 	garbage.Refilled = garbage.Refilled || r.refilled
 
 	found.garbage = garbage
-	r.decision, found.action = shard.NextReclaim(r.decision, garbage, node.Layout.Shards, host.Clock())
+	r.decision, found.action = space.NextReclaim(r.decision, garbage, node.Layout.Shards, host.Clock())
 	if r.pace.compact {
-		found.action = shard.CompactShard
+		found.action = space.CompactShard
 	}
-	if found.action == shard.SampleShard {
+	if found.action == space.SampleShard {
 		found.sample, found.sampled, err = store.SampleShard(db, s)
 	}
 
@@ -260,21 +261,21 @@ func compactIfDue(node *bus.Node, r *reclaimState, info bus.ReplicaInfo, found f
 	s := info.State.Shard
 	garbage := found.garbage
 
-	buckets := shard.AllBuckets()
-	due := found.action == shard.CompactShard
+	buckets := space.AllBuckets()
+	due := found.action == space.CompactShard
 	var unexplained uint64
-	if found.action == shard.SampleShard {
+	if found.action == space.SampleShard {
 		size, err := store.ReservationBytes(db, s, info.Reserved)
 		if err != nil {
 			return 0, err
 		}
 
 		sample := store.WithIndexRecords(found.sample, index.InUse(info.Indexes.Progress), records)
-		users := shard.WithoutReservations(garbage, info.Reserved, size)
-		unexplained = shard.Unexplained(users, sample)
-		due = shard.ReclaimAtRest(users, sample, r.pace.load, r.bias)
+		users := space.WithoutReservations(garbage, info.Reserved, size)
+		unexplained = space.Unexplained(users, sample)
+		due = space.ReclaimAtRest(users, sample, r.pace.load, r.bias)
 		if !due {
-			buckets, due = shard.ReclaimSampled(users, sample, node.Layout.Shards)
+			buckets, due = space.ReclaimSampled(users, sample, node.Layout.Shards)
 		}
 	}
 	if !due {
@@ -285,9 +286,9 @@ func compactIfDue(node *bus.Node, r *reclaimState, info bus.ReplicaInfo, found f
 	r.pace.compact = false
 
 	before := store.TablesOf(db, s)
-	space, err := store.EventSpaceOf(db, s, firstRetained(node.Retention, &r.events))
+	events, err := store.EventSpaceOf(db, s, firstRetained(node.Retention, &r.events))
 	if err == nil {
-		err = store.CheckCompactionSpace(db, shard.RoomWithEvents(garbage, space))
+		err = store.CheckCompactionSpace(db, space.RoomWithEvents(garbage, events))
 	}
 	if err != nil {
 		return 0, err
@@ -295,9 +296,9 @@ func compactIfDue(node *bus.Node, r *reclaimState, info bus.ReplicaInfo, found f
 
 	// If the event log's files are mostly live data, compact only the users. The log may be far larger than the users,
 	// and rewriting it would free little.
-	whole := buckets == shard.AllBuckets()
+	whole := buckets == space.AllBuckets()
 	began := time.Now()
-	if whole && !garbage.Refilled && 2*space.Live > space.Files {
+	if whole && !garbage.Refilled && 2*events.Live > events.Files {
 		whole = false
 		store.CompactUsers(db, s)
 	} else {
@@ -311,8 +312,8 @@ func compactIfDue(node *bus.Node, r *reclaimState, info bus.ReplicaInfo, found f
 			"remains", store.ErrStore)
 	}
 
-	if buckets == shard.AllBuckets() {
-		r.overwriting.Compacted = shard.Superseded(info.State.Log.Applied, info.Users+info.Reserved)
+	if buckets == space.AllBuckets() {
+		r.overwriting.Compacted = space.Superseded(info.State.Log.Applied, info.Users+info.Reserved)
 		left, _ := store.GarbageOf(db, s, 0) // an error leaves no bias
 		freed := r.overwriting.Bytes - min(r.overwriting.Bytes, left.Bytes)
 		r.bias = unexplained - min(unexplained, freed)

@@ -15,6 +15,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 )
 
 // overwrittenTwice returns a replica with three files of the same users. RocksDB compacts only after a fourth.
@@ -45,7 +46,7 @@ func TestOverwrittenUsersAreReclaimedOnce(t *testing.T) {
 		if err != nil || took > 0 != want {
 			t.Fatalf("check %d: compacted for %v, error %v; want a compaction: %v", check, took, err, want)
 		}
-		r.overwriting.ChangedAt -= shard.ReclaimEvery
+		r.overwriting.ChangedAt -= space.ReclaimEvery
 		r.decision.SampledAt = 0
 	}
 
@@ -92,14 +93,14 @@ func TestAWrongSampleCostsOneCompaction(t *testing.T) {
 	var r reclaimState
 	for check, want := range []bool{false, false, true, false, false, false} {
 		info.State.Log.Applied += users
-		r.pace.load = shard.Load{Records: users}
+		r.pace.load = space.Load{Records: users}
 		if check == 1 { // writes put it off
 			r.pace.load.Writes = users
 		}
 		if took, err := reclaim(&w.Node, &r, info); err != nil || took > 0 != want {
 			t.Fatalf("check %d: compacted for %v, error %v; want a compaction: %v", check, took, err, want)
 		}
-		r.overwriting.ChangedAt -= shard.ReclaimEvery
+		r.overwriting.ChangedAt -= space.ReclaimEvery
 		r.decision.SampledAt = 0
 	}
 }
@@ -126,7 +127,7 @@ func TestIndexedArraysAreNotReclaimed(t *testing.T) {
 		if took, err := reclaim(&w.Node, &r, info); err != nil || took > 0 {
 			t.Fatalf("check %d: compacted for %v, error %v; want no compaction", check, took, err)
 		}
-		r.overwriting.ChangedAt -= shard.ReclaimEvery
+		r.overwriting.ChangedAt -= space.ReclaimEvery
 		r.decision.SampledAt = 0
 	}
 	if r.decision.Sampled == 0 {

@@ -10,6 +10,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // Jobs call the store without regard to drops. Whether the column family is missing, or replaced during the call, no
@@ -17,7 +18,7 @@ import (
 func TestJobsSurviveTheReplacementOfAFamily(t *testing.T) {
 	db := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0).DB
 	jobs := []func() error{
-		func() error { store.Compact(db, 0, shard.AllBuckets()); return nil },
+		func() error { store.Compact(db, 0, space.AllBuckets()); return nil },
 		func() error { store.CompactUsers(db, 0); return store.FlushShard(db, 0) },
 		func() error {
 			_, garbageErr := store.GarbageOf(db, 0, 1)

@@ -7,7 +7,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/wire/textapi"
 )
 
@@ -24,7 +24,7 @@ type requestedPurge struct {
 	report bus.PurgeReport
 }
 
-// Run is the loop that starts purges, one at a time: on request, and when shard.PurgeDue says so. All requests that
+// Run is the loop that starts purges, one at a time: on request, and when space.PurgeDue says so. All requests that
 // arrive during a purge are served together by the next purge.
 func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 	purges := storage.Purges
@@ -81,7 +81,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 				recorded = store.PutLocal(storage.DB, store.PurgeKey, store.EncodePurge(record)) == nil
 			}
 
-			due = !running && shard.PurgeDue(shard.PurgeSchedule{Within: int64(node.Config.PurgeWithin),
+			due = !running && space.PurgeDue(space.PurgeSchedule{Within: int64(node.Config.PurgeWithin),
 				SinceLast: int64(time.Since(last)), Failed: status.Error != "",
 				SinceFailed: int64(time.Since(failed)), InSync: allInSync(handles)})
 		}
@@ -134,7 +134,7 @@ func admitPurge(requested []requestedPurge, id string, round int, step string) (
 		step = "queued behind an earlier purge"
 	}
 
-	return requested, bus.PurgeReport{State: shard.PurgeRunning, Detail: step}
+	return requested, bus.PurgeReport{State: space.PurgeRunning, Detail: step}
 }
 
 // reportPurge logs the end of a purge and returns its report.
@@ -152,12 +152,12 @@ func reportPurge(node *bus.Node, end purgeProgress, took time.Duration) bus.Purg
 		detail := strings.ReplaceAll(end.err.Error(), "\n", "; ")
 		node.Log.Error("purge incomplete; deleted users may remain in files", "error", detail)
 
-		return bus.PurgeReport{State: shard.PurgeFailed, Detail: detail, NotCovered: end.others}
+		return bus.PurgeReport{State: space.PurgeFailed, Detail: detail, NotCovered: end.others}
 	}
 
 	node.Log.Info("purged deleted users", "took", took.Round(time.Millisecond))
 
-	return bus.PurgeReport{State: shard.PurgeDone, NotCovered: end.others}
+	return bus.PurgeReport{State: space.PurgeDone, NotCovered: end.others}
 }
 
 // allInSync reports whether every local shard has both replicas in sync.

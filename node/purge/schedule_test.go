@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 func TestARequestIsServedByAPurgeThatStartsAfterIt(t *testing.T) {
 	requested, first := admitPurge(nil, "a", 3, "compacting")
-	if requested[0].round != 4 || first.State != shard.PurgeRunning || !strings.Contains(first.Detail, "queued") {
+	if requested[0].round != 4 || first.State != space.PurgeRunning || !strings.Contains(first.Detail, "queued") {
 		t.Errorf("during an earlier purge: got %+v, %+v; want the request queued for round 4", requested, first)
 	}
 

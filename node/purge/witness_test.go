@@ -12,6 +12,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 )
 
 // A former witness that also has a leftover replica of the shard keeps its column family, and deletes only the key
@@ -23,7 +24,7 @@ func TestPurgeRemovesAClearedSuffix(t *testing.T) {
 
 	part, suffix := nodetest.SuffixPart(w.DB, 0, shard.Entry{Result: shard.Created, ID: "b", Name: name, Epoch: 2, LSN: 9})
 	err := errors.Join(store.WriteBatch(w.DB, store.JoinParts(nil, []store.Part{part})), store.FlushShard(w.DB, 0))
-	store.Compact(w.DB, 0, shard.AllBuckets())
+	store.Compact(w.DB, 0, space.AllBuckets())
 	part = store.SuffixPart(0, store.FamilyID(w.DB, 0), &suffix, &replica.Effect{Suffix: &shard.Suffix{}})
 	err = errors.Join(err, store.WriteBatch(w.DB, store.JoinParts(nil, []store.Part{part})))
 	if err != nil || len(nodetest.FilesContaining(w.Config.Data, name)) == 0 {

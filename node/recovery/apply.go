@@ -14,6 +14,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/views"
+	"tandem/shard/walcheck"
 )
 
 // Resume finishes moving a store's files into or out of a set-aside subdirectory of dir, if a node or an earlier
@@ -149,7 +150,7 @@ func rewrite(f Found, entries []views.SavedEntry, resized bool, format int) erro
 
 	// A readable Raft state is replaced in one batch, so an interruption leaves either the old or the new state.
 	old, err := store.ReadRaftState(o.DB)
-	if _, marked := o.Marks[shard.RaftShard]; marked || store.IsCorruption(err) {
+	if _, marked := o.Marks[walcheck.RaftShard]; marked || store.IsCorruption(err) {
 		old = nil
 		o.DB, err = store.RecreateRaft(o.DB)
 	}
@@ -168,7 +169,7 @@ func rewrite(f Found, entries []views.SavedEntry, resized bool, format int) erro
 		return err
 	}
 
-	delete(o.Marks, shard.RaftShard)
+	delete(o.Marks, walcheck.RaftShard)
 
 	return errors.Join(store.SaveMarks(o.DB, f.Dir, o.Marks), forgetComparisons(f.Dir))
 }

@@ -9,6 +9,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/diskhealth"
 	"tandem/shard/replica"
 	"tandem/wire"
 	"tandem/wire/host"
@@ -31,8 +32,8 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 	var queue []bus.Fetch
 	startedAt := make([]int64, maxConcurrentReads) // start time of the read in each slot; 0 if the slot is free
 	done := make(chan readDone, maxConcurrentReads)
-	pool := shard.ReadPool{Places: maxConcurrentReads}
-	health := shard.DiskHealth{SlowAfter: int64(node.Config.SlowDisk)}
+	pool := diskhealth.ReadPool{Places: maxConcurrentReads}
+	health := diskhealth.Tracker{SlowAfter: int64(node.Config.SlowDisk)}
 	var look <-chan time.Time // nil while the disk is idle and healthy
 
 	var overlap shard.Overlap
@@ -43,7 +44,7 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 		case batch := <-storage.Fetches:
 			now := host.Clock()
 			for _, fetch := range batch {
-				if shard.AdmitRead(pool, fetch.Deadline, now) {
+				if diskhealth.AdmitRead(pool, fetch.Deadline, now) {
 					queue = append(queue, fetch)
 					pool.Waiting++
 				} else {
@@ -53,7 +54,7 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 
 		case read := <-done:
 			startedAt[read.slot] = 0
-			pool = shard.NoteRead(pool, read.took)
+			pool = diskhealth.NoteRead(pool, read.took)
 			overlap = shard.NoteWait(overlap, read.took)
 
 		case <-period:
@@ -63,7 +64,7 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 			look = nil
 
 			previous := health.State
-			health = shard.JudgeDisk(health, pool.Oldest, host.Clock())
+			health = diskhealth.Judge(health, pool.Oldest, host.Clock())
 			if health.State != previous {
 				publishReadHealth(node, peers, health.State)
 			}
@@ -96,8 +97,8 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 
 		pool.Waiting = len(queue)
 		pool.Busy, pool.Oldest = readsInFlight(startedAt)
-		if look == nil && (pool.Busy > 0 || health.State != shard.DiskHealthy) {
-			look = time.After(shard.DiskLookEvery)
+		if look == nil && (pool.Busy > 0 || health.State != diskhealth.Healthy) {
+			look = time.After(diskhealth.LookEvery)
 		}
 	}
 }
@@ -150,12 +151,12 @@ func readsInFlight(startedAt []int64) (count int, oldest int64) {
 
 // publishReadHealth sends the new state of disk reads to the lease loop, replacing any older state that it has not
 // read yet.
-func publishReadHealth(node *bus.Node, peers *bus.Peers, state shard.DiskState) {
+func publishReadHealth(node *bus.Node, peers *bus.Peers, state diskhealth.State) {
 	switch state {
-	case shard.DiskSlow:
+	case diskhealth.Slow:
 		node.Log.Warn("disk reads are slow; handing leadership over to neighbours where possible",
 			"more than", node.Config.SlowDisk)
-	case shard.DiskHealthy:
+	case diskhealth.Healthy:
 		node.Log.Info("disk reads are no longer slow")
 	}
 

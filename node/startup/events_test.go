@@ -7,7 +7,7 @@ import (
 	"tandem/node/config"
 	"tandem/node/nodetest"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // Start-up keeps an event log only if retention is on and the log includes the latest write. Otherwise the log would
@@ -19,9 +19,9 @@ func TestStartDiscardsEventsThatWouldNotBeContinued(t *testing.T) {
 		withEvents int // how many of the four writes were stored with retention
 		want       int
 	}{
-		{"on", shard.Forever, 4, 4},
+		{"on", space.Forever, 4, 4},
 		{"switched off", 0, 4, 0},
-		{"on again after writes without it", shard.Forever, 3, 0},
+		{"on again after writes without it", space.Forever, 3, 0},
 	} {
 		wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 		wiring.Retention.For = c.retention
@@ -52,16 +52,16 @@ func TestOmittedRetentionFlagsKeepTheirLastValues(t *testing.T) {
 	for i, start := range []struct {
 		time    string
 		limitMB *uint64
-		want    shard.Retention
+		want    space.Retention
 		refused bool
 	}{
 		{},
 		{limitMB: new(uint64(1)), refused: true},
-		{time: "1m", want: shard.Retention{For: int64(time.Minute)}},
-		{want: shard.Retention{For: int64(time.Minute)}},
-		{limitMB: new(uint64(2)), want: shard.Retention{For: int64(time.Minute), MaxBytes: 2 << 20}},
-		{time: "forever", want: shard.Retention{For: shard.Forever, MaxBytes: 2 << 20}},
-		{limitMB: new(uint64(0)), want: shard.Retention{For: shard.Forever}},
+		{time: "1m", want: space.Retention{For: int64(time.Minute)}},
+		{want: space.Retention{For: int64(time.Minute)}},
+		{limitMB: new(uint64(2)), want: space.Retention{For: int64(time.Minute), MaxBytes: 2 << 20}},
+		{time: "forever", want: space.Retention{For: space.Forever, MaxBytes: 2 << 20}},
+		{limitMB: new(uint64(0)), want: space.Retention{For: space.Forever}},
 		{time: "0"},
 		{},
 	} {

@@ -11,7 +11,7 @@ import (
 	"tandem/node/disk"
 	"tandem/node/nodetest"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/walcheck"
 )
 
 func mustReadWAL(t *testing.T, wiring *bus.Wiring, shards ...int) walContents {
@@ -51,18 +51,18 @@ func TestNewWALContinuesFromRocksDB(t *testing.T) {
 			t.Fatal(err)
 		}
 		lost := mustReadWAL(t, wiring)
-		if lost.verdict.End != shard.DamagedEnd {
+		if lost.verdict.End != walcheck.DamagedEnd {
 			t.Fatalf("without the WAL: got %+v, want DamagedEnd", lost.verdict)
 		}
 		log, _ := replayAndBegin(t, wiring, lost)
 		if at := store.StateOf(log).Sequence; at < found.Last {
 			t.Errorf("the new WAL continues after batch %d, want at least %d", at, found.Last)
 		}
-		if again := mustReadWAL(t, wiring); again.verdict.End != shard.CleanEnd {
+		if again := mustReadWAL(t, wiring); again.verdict.End != walcheck.CleanEnd {
 			t.Errorf("restart before any write: got %+v, want CleanEnd", again.verdict)
 		}
 		nodetest.Store(t, wiring, log, store.RaftPart(store.RaftFamilyID(wiring.DB), nil, nil))
-		if again := mustReadWAL(t, wiring); again.verdict.End == shard.DamagedEnd {
+		if again := mustReadWAL(t, wiring); again.verdict.End == walcheck.DamagedEnd {
 			t.Errorf("restart after a write: got %+v, want no corruption", again.verdict)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"tandem/node/config"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // resolveRetention fills in the retention flags that were omitted, and saves the result in the store. A start with
@@ -33,12 +34,12 @@ func resolveRetention(wiring *bus.Wiring, joins bool) error {
 			}
 			time.Sleep(pollInterval)
 		}
-		fallback = shard.LongestRetention(others)
+		fallback = space.LongestRetention(others)
 		wiring.Log.Info("inheriting the cluster's event retention", "retention", config.FormatRetention(fallback.For))
 
 	case hasEvents(wiring): // they were stored by a release that did not save its flags
-		fallback = shard.LongestRetention(queryRetentions(wiring))
-		fallback.For = cmp.Or(fallback.For, shard.Forever)
+		fallback = space.LongestRetention(queryRetentions(wiring))
+		fallback.For = cmp.Or(fallback.For, space.Forever)
 		wiring.Log.Warn("keeping the stored events, although --event-retention was omitted; give 0 to delete them",
 			"retention", config.FormatRetention(fallback.For))
 	}
@@ -54,14 +55,14 @@ func resolveRetention(wiring *bus.Wiring, joins bool) error {
 }
 
 // loadRetention returns the retention that the store remembers, and whether there is one.
-func loadRetention(db store.DB) (shard.Retention, bool, error) {
+func loadRetention(db store.DB) (space.Retention, bool, error) {
 	value, err := store.GetLocal(db, store.RetentionKey)
 	if len(value) != 16 {
-		return shard.Retention{}, false, err
+		return space.Retention{}, false, err
 	}
 
 	duration := int64(binary.BigEndian.Uint64(value))
-	return shard.Retention{For: duration, MaxBytes: binary.BigEndian.Uint64(value[8:])}, true, nil
+	return space.Retention{For: duration, MaxBytes: binary.BigEndian.Uint64(value[8:])}, true, nil
 }
 
 // checkSizeLimit rejects --event-retention-mb if neither --event-retention nor the store says that events are kept.
@@ -78,8 +79,8 @@ func checkSizeLimit(wiring *bus.Wiring) error {
 }
 
 // queryRetentions returns the retention of each other node that is serving.
-func queryRetentions(wiring *bus.Wiring) []shard.Retention {
-	results := make(chan shard.Retention, shard.MaxNodes)
+func queryRetentions(wiring *bus.Wiring) []space.Retention {
+	results := make(chan space.Retention, shard.MaxNodes)
 
 	var queries sync.WaitGroup
 	for _, slot := range wiring.Roster.Load().Slots {
@@ -90,7 +91,7 @@ func queryRetentions(wiring *bus.Wiring) []shard.Retention {
 	queries.Wait()
 	close(results)
 
-	var others []shard.Retention
+	var others []space.Retention
 	for r := range results {
 		others = append(others, r)
 	}
@@ -99,13 +100,13 @@ func queryRetentions(wiring *bus.Wiring) []shard.Retention {
 
 // queryRetention sends a node's retention to results, if the node is serving. It uses the text command STATUS, which
 // earlier releases answer too.
-func queryRetention(wiring *bus.Wiring, slot shard.Slot, results chan<- shard.Retention) {
+func queryRetention(wiring *bus.Wiring, slot shard.Slot, results chan<- space.Retention) {
 	status, err := bus.QueryPeer(wiring, slot, nil)
 	if err != nil {
 		return
 	}
 
 	if duration, err := config.ParseRetention(status.Events.Retention); err == nil && status.Started {
-		results <- shard.Retention{For: duration, MaxBytes: status.Events.MaxBytes}
+		results <- space.Retention{For: duration, MaxBytes: status.Events.MaxBytes}
 	}
 }

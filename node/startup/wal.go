@@ -9,13 +9,15 @@ import (
 	"tandem/node/store"
 	"tandem/node/wal"
 	"tandem/shard"
+	"tandem/shard/space"
+	"tandem/shard/walcheck"
 	"tandem/wire/host"
 )
 
 // walContents is the result of reading the WAL.
 type walContents struct {
 	recovery wal.Recovery
-	verdict  shard.LogVerdict
+	verdict  walcheck.Verdict
 	summary  walSummary
 }
 
@@ -79,7 +81,7 @@ func beginWAL(wiring *bus.Wiring, found walContents, shards []int) (store.Log, [
 		// A segment is old if its request ids have expired. If its age were counted from start-up, a node that keeps
 		// restarting would never prune it, and its file's time depends on the wall clock.
 		if s.Last < found.summary.firstRecent {
-			segment.ClosedAt -= shard.KeepLogFor
+			segment.ClosedAt -= space.KeepLogFor
 		}
 		segments = append(segments, segment)
 	}
@@ -89,7 +91,7 @@ func beginWAL(wiring *bus.Wiring, found walContents, shards []int) (store.Log, [
 // withFilled adds the segments that start-up's own writes have filled between two states of the WAL.
 func withFilled(segments []bus.Segment, before, after store.LogState) []bus.Segment {
 	for n := before.Segment + 1; n < after.Segment; n++ {
-		segments = append(segments, bus.Segment{Number: n, Last: after.Sequence, Bytes: shard.MinSegmentBytes})
+		segments = append(segments, bus.Segment{Number: n, Last: after.Sequence, Bytes: space.MinSegmentBytes})
 	}
 
 	return segments

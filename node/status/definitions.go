@@ -8,6 +8,8 @@ import (
 
 	"tandem/node/bus"
 	"tandem/shard"
+	"tandem/shard/diskhealth"
+	"tandem/shard/readiness"
 	"tandem/shard/views"
 	"tandem/wire/certs"
 )
@@ -29,7 +31,7 @@ var nodeMetrics = [...]metric{
 			return all
 		}},
 	{"tandem_node_ready", "1 while the node is ready.", gauge, nil, func(s *scrape) []sample {
-		return []sample{{value: oneIf(shard.Ready(s.checks))}}
+		return []sample{{value: oneIf(readiness.Ready(s.checks))}}
 	}},
 	{"tandem_clock_seconds", "Unix time on the node's wall clock.", gauge, nil, func(*scrape) []sample {
 		return []sample{{value: float64(time.Now().UnixMilli()) / 1000}}
@@ -209,7 +211,7 @@ var nodeMetrics = [...]metric{
 	{"tandem_disk_state", "1 for the disk's current state, 0 for the others.", gauge, []string{"state"},
 		func(s *scrape) (all []sample) {
 			for state, name := range DiskStateNames {
-				current := s.wiring.Started && s.disk.State == shard.DiskState(state)
+				current := s.wiring.Started && s.disk.State == diskhealth.State(state)
 				all = append(all, sample{oneIf(current), []string{name}})
 			}
 			return all

@@ -7,15 +7,16 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/diskhealth"
 	"tandem/wire/textapi"
 )
 
-// DiskStateNames names the disk states in STATUS and the metrics. shard.DiskStalled needs no name, because
+// DiskStateNames names the disk states in STATUS and the metrics. diskhealth.Stalled needs no name, because
 // disk.RunHealth reports a stalled disk as healthy or slow. The table never changes.
 var DiskStateNames = [...]string{
-	shard.DiskHealthy:    "healthy",
-	shard.DiskDistrusted: "distrusted",
-	shard.DiskSlow:       "slow",
+	diskhealth.Healthy:    "healthy",
+	diskhealth.Distrusted: "distrusted",
+	diskhealth.Slow:       "slow",
 }
 
 // QueryDisk returns the disk's state and free space.

@@ -14,7 +14,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/shard"
+	"tandem/shard/readiness"
 	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
@@ -24,7 +24,7 @@ type scrape struct {
 	wiring   *bus.Wiring
 	replicas []Replica
 	views    bus.ViewsReport
-	checks   []shard.Check
+	checks   []readiness.Check
 	disk     bus.DiskStats
 	store    store.Figures
 	room     int64
@@ -82,7 +82,7 @@ func (c nodeCollector) Describe(chan<- *prometheus.Desc) {}
 func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 	wiring := c.current.Load()
 	s := scrape{wiring: wiring}
-	health := shard.NodeStatus{Waiting: "not serving yet"}
+	health := readiness.NodeStatus{Waiting: "not serving yet"}
 
 	if wiring.Started {
 		s.replicas = Replicas(&wiring.Node, &wiring.Replicas)
@@ -98,7 +98,7 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 		s.store = store.ReadStats(wiring.DB)
 		s.room = bus.Room(&wiring.Storage)
 	}
-	s.checks = shard.NodeChecks(health)
+	s.checks = readiness.NodeChecks(health)
 
 	for i, m := range nodeMetrics {
 		for _, v := range m.read(&s) {

@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"testing"
 
-	"tandem/shard"
+	"tandem/shard/readiness"
 )
 
 // READY and STATUS report the result of each check, as the gateway's /readyz does.
 func TestReadinessListsEveryCheck(t *testing.T) {
-	checks := []shard.Check{{Name: "data"}, {Name: "disk", Reason: "it is full"}}
+	checks := []readiness.Check{{Name: "data"}, {Name: "disk", Reason: "it is full"}}
 	got, err := json.Marshal(Readiness{Node: "db-0", Ready: false, Checks: CheckResults(checks)})
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"tandem/shard/healing"
 	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 	"tandem/shard/views"
 	"tandem/wire/textapi"
 )
@@ -194,7 +195,7 @@ func Repairs(node *bus.Node, replicas []Replica) []Repair {
 		}
 
 		repair := Repair{Shard: entry.Shard, Backup: r.Peer, Snapshot: r.Repair.Snapshot, Waits: r.Repair.Postponed}
-		repair.NoRoom = strings.HasPrefix(repair.Waits, shard.NoRoomToStage) // the backup's frame has no code for it
+		repair.NoRoom = strings.HasPrefix(repair.Waits, space.NoRoomToStage) // the backup's frame has no code for it
 		first, since := r.Repair.First, r.Repair.Since
 		stored := r.Stream.PeerStored
 		if r.Repair.SnapshotAt > 0 {

@@ -7,6 +7,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/shard"
+	"tandem/shard/readiness"
 	"tandem/shard/replica"
 	"tandem/wire/proc"
 	"tandem/wire/textapi"
@@ -113,8 +114,8 @@ func TestStrandedBackupIsReported(t *testing.T) {
 			t.Errorf("fit %d: got %s by %q with %d copies", fit, r.Replication, r.Witness, r.Copies)
 		}
 
-		checks := shard.NodeChecks(Node(&w.Node, &w.Storage, &w.Peers, list, bus.ViewsReport{}))
-		if shard.AwaitsOperator(checks) != (want != "") || !strings.Contains(checks[4].Reason, want) {
+		checks := readiness.NodeChecks(Node(&w.Node, &w.Storage, &w.Peers, list, bus.ViewsReport{}))
+		if readiness.AwaitsOperator(checks) != (want != "") || !strings.Contains(checks[4].Reason, want) {
 			t.Errorf("fit %d: got check %+v, want reason %q", fit, checks[4], want)
 		}
 	}

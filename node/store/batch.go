@@ -8,6 +8,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/views"
+	"tandem/shard/walcheck"
 )
 
 // countSize is the size in bytes of a user count in the group index, and of each merge operand that RocksDB adds to
@@ -224,7 +225,7 @@ func AppliedPart(db DB, parts []Part, sequence uint64) Part {
 	p := Part{Bytes: make([]byte, 0, 16*len(parts))}
 	value := binary.BigEndian.AppendUint64(make([]byte, 0, 8), sequence)
 
-	var seen, seenStaged [shard.RaftShard + 1]bool
+	var seen, seenStaged [walcheck.RaftShard + 1]bool
 	for i := range parts {
 		s := parts[i].Shard
 		key := MetaApplied
@@ -232,7 +233,7 @@ func AppliedPart(db DB, parts []Part, sequence uint64) Part {
 
 		switch {
 		case parts[i].Raft:
-			s = shard.RaftShard
+			s = walcheck.RaftShard
 			key = raftAppliedKey
 			family = db.raftID
 		case len(parts[i].Bytes) > 0 && parts[i].Staged:
@@ -265,7 +266,7 @@ const batchHeadMagic = 0x83
 // appendBatchHead appends h as a LogData record that consists of varints: the store's start number, the batch number,
 // and len(h.Counts). Three more varints follow for each element of h.Counts: the shard, the shard's number of parts in
 // this batch, and its number of parts since the process started.
-func appendBatchHead(b []byte, h shard.BatchHead) []byte {
+func appendBatchHead(b []byte, h walcheck.BatchHead) []byte {
 	body := make([]byte, 0, 16+8*len(h.Counts))
 	body = append(body, batchHeadMagic)
 	body = binary.AppendUvarint(body, h.Start)
@@ -281,7 +282,7 @@ func appendBatchHead(b []byte, h shard.BatchHead) []byte {
 }
 
 // decodeBatchHead decodes the first record of a batch. ok is false unless the record is a well-formed head.
-func decodeBatchHead(r record) (h shard.BatchHead, ok bool) {
+func decodeBatchHead(r record) (h walcheck.BatchHead, ok bool) {
 	if r.tag != tagLogData || len(r.key) == 0 || r.key[0] != batchHeadMagic {
 		return h, false
 	}
@@ -302,7 +303,7 @@ func decodeBatchHead(r record) (h shard.BatchHead, ok bool) {
 	h.Start = numbers[0]
 	h.Number = numbers[1]
 	for rest := numbers[3:]; len(rest) > 0; rest = rest[3:] {
-		h.Counts = append(h.Counts, shard.PartCount{Shard: int(rest[0]), Held: rest[1], Total: rest[2]})
+		h.Counts = append(h.Counts, walcheck.PartCount{Shard: int(rest[0]), Held: rest[1], Total: rest[2]})
 	}
 
 	return h, true

@@ -18,6 +18,7 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/index"
+	"tandem/shard/space"
 )
 
 // tableSuffix is the extension of RocksDB's table files.
@@ -28,8 +29,8 @@ const keyTrailer = 8
 
 // GarbageOf estimates the dead data (tombstones and obsolete values) in shard s from RocksDB's counters and the shard's
 // user count. It reads no file.
-func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
-	g := shard.Garbage{Users: users}
+func GarbageOf(db DB, s int, users uint64) (space.Garbage, error) {
+	g := space.Garbage{Users: users}
 	f := db.families[s].Load()
 	if f == nil {
 		return g, nil
@@ -45,7 +46,7 @@ func GarbageOf(db DB, s int, users uint64) (shard.Garbage, error) {
 
 	g.Deletes = active + immutable + sums[0]
 	// Assume that any range deletion comes from a snapshot that replaced the shard's data. Trimming the event log
-	// deletes ranges too, so shard.WithoutEvents recomputes this field for a shard that has an event log.
+	// deletes ranges too, so space.WithoutEvents recomputes this field for a shard that has an event log.
 	g.Refilled = sums[1] > 0
 	g.Bytes = sums[2] + sums[3]
 
@@ -103,11 +104,11 @@ func PaceCompactions(db DB, s, flushes int) error {
 }
 
 // SampleShard measures the size of the users in the first buckets of shard s. It also reads the start of each remaining
-// bucket, to find long runs of dead entries (tombstones and obsolete values). After shard.HollowGap dead entries in a
+// bucket, to find long runs of dead entries (tombstones and obsolete values). After space.HollowGap dead entries in a
 // row, it adds the bucket to the sample's Hollow list and skips the rest of it.
 //
 // It also returns the users that it has measured, for WithIndexRecords.
-func SampleShard(db DB, s int) (sample shard.Sample, users []shard.Record, err error) {
+func SampleShard(db DB, s int) (sample space.Sample, users []shard.Record, err error) {
 	f := db.families[s].Load()
 	if f == nil {
 		return sample, nil, nil
@@ -117,7 +118,7 @@ func SampleShard(db DB, s int) (sample shard.Sample, users []shard.Record, err e
 	defer options.Destroy()
 	options.SetTotalOrderSeek(true)
 	options.SetFillCache(false)
-	options.SetMaxSkippableInternalKeys(shard.HollowGap)
+	options.SetMaxSkippableInternalKeys(space.HollowGap)
 
 	it := db.rocks.NewIteratorCF(options, f.handle)
 	defer runtime.KeepAlive(f)
@@ -125,10 +126,10 @@ func SampleShard(db DB, s int) (sample shard.Sample, users []shard.Record, err e
 
 	for bucket := range len(Buckets{}) {
 		prefix := []byte{shard.UserPrefix, byte(bucket)}
-		measure := sample.Users < shard.SampleUsers
+		measure := sample.Users < space.SampleUsers
 
 		it.Seek(prefix)
-		for n := 0; (measure || n < shard.SampleRun) && it.Valid() && bytes.HasPrefix(it.Key().Data(), prefix); n++ {
+		for n := 0; (measure || n < space.SampleRun) && it.Valid() && bytes.HasPrefix(it.Key().Data(), prefix); n++ {
 			if measure {
 				sample.Users++
 				sample.Bytes += uint64(it.Key().Size() + keyTrailer + it.Value().Size())
@@ -155,7 +156,7 @@ func SampleShard(db DB, s int) (sample shard.Sample, users []shard.Record, err e
 
 // WithIndexRecords adds the index records of its users to a sample. Like the users of a Garbage, it counts one record
 // for each user and index, but with the size of all that an array has.
-func WithIndexRecords(sample shard.Sample, indexes int, records []index.Change) shard.Sample {
+func WithIndexRecords(sample space.Sample, indexes int, records []index.Change) space.Sample {
 	sample.Users *= uint64(1 + indexes)
 
 	var buffer, userBuffer [maxKeySize]byte
@@ -179,7 +180,7 @@ func ReservationBytes(db DB, s int, n uint64) (uint64, error) {
 
 	var read, size uint64
 	w := NewWalk(scan, []byte{shard.ReservationPrefix})
-	for read < min(n, shard.SampleUsers) && Advance(&w) && w.Key[0] == shard.ReservationPrefix {
+	for read < min(n, space.SampleUsers) && Advance(&w) && w.Key[0] == shard.ReservationPrefix {
 		read++
 		size += uint64(len(w.Key) + keyTrailer + len(w.Value))
 	}
@@ -242,9 +243,9 @@ func SetCompactions(db DB, on bool) error {
 //
 // RocksDB's C interface returns no status, so use Rewritten to check the result. As with an automatic compaction,
 // corruption or a disk error makes the next write fail.
-func Compact(db DB, s int, buckets shard.BucketRange) {
+func Compact(db DB, s int, buckets space.BucketRange) {
 	keys := grocksdb.Range{} // the empty range means all keys, including metadata
-	if buckets != shard.AllBuckets() {
+	if buckets != space.AllBuckets() {
 		keys.Start = []byte{shard.UserPrefix, buckets.First}
 		keys.Limit = []byte{shard.UserPrefix, buckets.Last, 0xff}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/space"
 )
 
 // garbageUsers is how many users layeredShard has: 40 in each bucket.
@@ -119,7 +120,7 @@ func TestGarbageIsCountedAcrossARestartAndCompacted(t *testing.T) {
 		t.Fatalf("after a restart: got %+v, tables %+v, error %v; want 10000 deletes", g, before, err)
 	}
 
-	Compact(db, 0, shard.AllBuckets())
+	Compact(db, 0, space.AllBuckets())
 
 	after := TablesOf(db, 0)
 	if !Rewritten(before, after) || !after.Clean || after.Bytes > 2*240*100 || inTables(t, db, noise(5, 100)) {
@@ -136,18 +137,18 @@ func TestOnlyTheFilesOfHollowBucketsAreRewritten(t *testing.T) {
 
 	deleteUsers(t, db, 0, garbageUsers, 50)
 	sample, _, err := SampleShard(db, 0)
-	if err != nil || len(sample.Hollow) > 0 || sample.Users < shard.SampleUsers || sample.Bytes != 115*sample.Users {
+	if err != nil || len(sample.Hollow) > 0 || sample.Users < space.SampleUsers || sample.Bytes != 115*sample.Users {
 		t.Fatalf("with scattered deletes: got sample %+v, error %v; want no hollow buckets", sample, err)
 	}
 
-	Compact(db, 0, shard.AllBuckets())
+	Compact(db, 0, space.AllBuckets())
 	deleteUsers(t, db, 100*40, 120*40, 1)
 
 	sample, _, err = SampleShard(db, 0)
 	garbage, bad := GarbageOf(db, 0, uint64(countUsers(t, db)))
 	mustDo(t, err, bad)
-	buckets, due := shard.ReclaimSampled(garbage, sample, 24)
-	if !due || buckets != (shard.BucketRange{First: 100, Last: 119}) {
+	buckets, due := space.ReclaimSampled(garbage, sample, 24)
+	if !due || buckets != (space.BucketRange{First: 100, Last: 119}) {
 		t.Fatalf("got buckets %v, due %v from sample %+v; want buckets 100 to 119 due", buckets, due, sample)
 	}
 
@@ -175,7 +176,7 @@ func TestASampleIsNotMisledByTheFirstIDs(t *testing.T) {
 	garbage, bad := GarbageOf(db, 0, uint64(countUsers(t, db)))
 	mustDo(t, err, bad)
 
-	if _, due := shard.ReclaimSampled(garbage, sample, 24); due {
+	if _, due := space.ReclaimSampled(garbage, sample, 24); due {
 		t.Errorf("got a compaction for %+v and %+v, want none", garbage, sample)
 	}
 }
@@ -185,7 +186,7 @@ func TestReplacedFilesStayUntilTheScanIsClosed(t *testing.T) {
 	db, _ := layeredShard(t)
 	scan := OpenScan(db, 0)
 	deleteUsers(t, db, 5, 6, 1)
-	Compact(db, 0, shard.AllBuckets())
+	Compact(db, 0, space.AllBuckets())
 
 	if stray, err := StrayTables(db); err != nil || len(stray) == 0 || !inTables(t, db, noise(5, 100)) {
 		t.Errorf("with an open scan: got stray files %v, error %v; want some", stray, err)
@@ -212,7 +213,7 @@ func TestCompactionKeepsACorruptFile(t *testing.T) {
 	_, err = file.WriteAt([]byte("corrupt"), 100)
 	mustDo(t, err, file.Close())
 
-	Compact(db, 0, shard.AllBuckets())
+	Compact(db, 0, space.AllBuckets())
 
 	if after := TablesOf(db, 0); Rewritten(before, after) || !slices.Contains(after.Names, victim) {
 		t.Errorf("got tables %+v before and %+v after, want the corrupt file to be kept", before, after)
@@ -245,7 +246,7 @@ func TestWipedDataAndAStoredWindowAreCompactedAway(t *testing.T) {
 		}
 	}
 
-	Compact(db, 0, shard.AllBuckets())
+	Compact(db, 0, space.AllBuckets())
 
 	garbage, err = GarbageOf(db, 0, 0)
 	if err != nil || garbage.Refilled || inTables(t, db, name[100:200]) || inTables(t, db, noise(5, 100)) {
@@ -270,7 +271,7 @@ func TestCompactionsArePacedByTheSizeOfFlushes(t *testing.T) {
 		mustDo(t, FlushShard(db, 0))
 
 		files, flushed, total, err := FlushedFiles(db, 0)
-		flushes := shard.FlushesPerCompaction(files, flushed, total)
+		flushes := space.FlushesPerCompaction(files, flushed, total)
 		mustDo(t, PaceCompactions(db, 0, flushes))
 		saved, globErr := filepath.Glob(filepath.Join(c.Data, "OPTIONS-*"))
 		mustDo(t, err, globErr)

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"tandem/shard"
+	"tandem/shard/walcheck"
 )
 
 // IsCorruption reports whether an error means corruption: a checksum mismatch, a missing file, users that disagree with
@@ -96,7 +97,7 @@ const MarksName = "damaged.json"
 // detected.
 const MarksKey = "marks"
 
-// ReadMarks returns the corruption marks by shard, with the mark of Raft's saved state under the key shard.RaftShard.
+// ReadMarks returns the corruption marks by shard, with the mark of Raft's saved state under walcheck.RaftShard.
 // If the file itself is corrupt, any shard might have been listed in it, so all are marked. ReadMarks fails only on a
 // disk error.
 func ReadMarks(dir string) (map[int]shard.Mark, error) {
@@ -112,7 +113,7 @@ func ReadMarks(dir string) (map[int]shard.Mark, error) {
 
 	valid := err == nil && Unseal(text, &marks) == nil && marks != nil
 	for s := range marks {
-		valid = valid && s >= 0 && s <= shard.RaftShard
+		valid = valid && s >= 0 && s <= walcheck.RaftShard
 	}
 	if !valid {
 		return MarkAll("cannot be read"), nil
@@ -135,7 +136,7 @@ func MarkAll(problem string) map[int]shard.Mark {
 	reason := "the list of corrupt shards, " + MarksName + ", " + problem + ", so any shard may be corrupt"
 
 	marks := map[int]shard.Mark{}
-	for s := range shard.RaftShard + 1 {
+	for s := range walcheck.RaftShard + 1 {
 		marks[s] = shard.Mark{Reason: reason}
 	}
 
@@ -171,7 +172,7 @@ func ReconcileMarks(marks map[int]shard.Mark, badFiles map[int]string, member ui
 			m.Copy = id
 		}
 
-		if shard.MarkHolds(m, member, id) && (id > 0 || s == shard.RaftShard) {
+		if shard.MarkHolds(m, member, id) && (id > 0 || s == walcheck.RaftShard) {
 			settled[s] = m
 		}
 	}

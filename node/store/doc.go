@@ -42,7 +42,7 @@
 // A batch is one append to the WAL, in RocksDB's write batch format, with the next sequence number. RocksDB's own WAL
 // is disabled. Many WAL batches are usually merged into one write to RocksDB.
 //
-// A batch begins with a shard.BatchHead, followed by its parts: the records that one shard, or Raft, contributes (see
+// A batch has a walcheck.BatchHead, followed by its parts: the records that one shard, or Raft, contributes (see
 // Part). A part with a shard's entries consists of a LogData header, the puts and deletes of the users, the updated
 // metadata, and any records of the event log and the indexes. A part with users or events from a snapshot has no
 // header.

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"tandem/shard"
+	"tandem/shard/walcheck"
 )
 
 // doubtsKey is the local key that lists, in JSON, the shards whose replicas are doubtful (rule R102).
@@ -12,7 +12,7 @@ const doubtsKey = "doubtful"
 
 // RecordDoubts returns the shards that are doubtful by a WAL's verdict, or still by an earlier one. It must be called
 // before BeginLog, which makes the evidence obsolete.
-func RecordDoubts(db DB, verdict shard.LogVerdict) (shards []int, err error) {
+func RecordDoubts(db DB, verdict walcheck.Verdict) (shards []int, err error) {
 	if verdict.Doubtful {
 		shards = Shards(db)
 		return shards, SaveDoubts(db, shards)

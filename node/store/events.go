@@ -14,6 +14,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 
 	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // A replica's event log is a series of records in its column family. Each record has consecutive entries of one epoch,
@@ -297,10 +298,10 @@ func TrimEvents(db DB, s int, last uint64) error {
 
 // EventSpaceOf estimates how many bytes of the table files of shard s are events. first is the LSN of the oldest
 // retained event. It reads only the files' indexes, and is exact to about a block per file.
-func EventSpaceOf(db DB, s int, first uint64) (shard.EventSpace, error) {
+func EventSpaceOf(db DB, s int, first uint64) (space.EventSizes, error) {
 	f := db.families[s].Load()
 	if f == nil {
-		return shard.EventSpace{}, nil
+		return space.EventSizes{}, nil
 	}
 	defer runtime.KeepAlive(f)
 
@@ -309,9 +310,9 @@ func EventSpaceOf(db DB, s int, first uint64) (shard.EventSpace, error) {
 		{Start: lsnKey(eventPrefix, first), Limit: lsnKey(eventPrefix, math.MaxUint64)},
 	})
 	if err != nil {
-		return shard.EventSpace{}, fmt.Errorf("%w: measuring the event log of shard %d: %w", ErrStore, s, err)
+		return space.EventSizes{}, fmt.Errorf("%w: measuring the event log of shard %d: %w", ErrStore, s, err)
 	}
 	files, _ := db.rocks.GetIntPropertyCF("rocksdb.live-sst-files-size", f.handle)
 
-	return shard.EventSpace{Files: files, Trimmed: sizes[0], Live: sizes[1]}, nil
+	return space.EventSizes{Files: files, Trimmed: sizes[0], Live: sizes[1]}, nil
 }

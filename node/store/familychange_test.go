@@ -16,6 +16,8 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
+	"tandem/shard/space"
+	"tandem/shard/walcheck"
 )
 
 // unlinkedTables counts the table files of a store that are deleted, but still open and therefore on disk.
@@ -98,7 +100,7 @@ func TestReadersSurviveDrops(t *testing.T) {
 			_, _, sampleErr := SampleShard(db, 0)
 			_, scanErr := GetFrom(scan, garbageKey(1))
 			CachedUser(db, 0, garbageKey(1))
-			Compact(db, 0, shard.AllBuckets())
+			Compact(db, 0, space.AllBuckets())
 			CloseScan(scan)
 			err = errors.Join(getErr, sampleErr, scanErr)
 		}
@@ -127,7 +129,7 @@ func TestShardWithoutAFamilyReadsAsEmpty(t *testing.T) {
 	erased, eraseErr := EraseWindow(db, 0, 1)
 	garbage, garbageErr := GarbageOf(db, 0, 0)
 	sample, _, sampleErr := SampleShard(db, 0)
-	Compact(db, 0, shard.AllBuckets())
+	Compact(db, 0, space.AllBuckets())
 	mustDo(t, getErr, scanErr, stampErr, eraseErr, garbageErr, sampleErr, FlushShard(db, 0))
 
 	if value != nil || cached != "" || !known || scanned != nil || stamp != 0 || erased || garbage.Bytes > 0 ||
@@ -179,7 +181,7 @@ func TestBatchesCountAnAddedShard(t *testing.T) {
 	_, batch := EncodeBatch(db, l, []Part{ProbePart(nil)}, nil)
 
 	head := LogPieces([]wal.Piece{{Kind: wal.Whole, Batch: batch}})[0].Head
-	if !slices.Contains(head.Counts, shard.PartCount{Shard: 7, Total: 1}) {
+	if !slices.Contains(head.Counts, walcheck.PartCount{Shard: 7, Total: 1}) {
 		t.Errorf("got counts %v, want one for shard 7", head.Counts)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/search"
+	"tandem/shard/space"
 )
 
 func TestProgressIsStored(t *testing.T) {
@@ -138,7 +139,7 @@ func TestAnIndexIsWalkedInBothDirections(t *testing.T) {
 		{"rebuilt", func() {}},
 		{"beside a later index", func() { writeParts(t, db, records(slot+1, false, 5)) }},
 		{"flushed", flush},
-		{"compacted", func() { Compact(db, 0, shard.AllBuckets()) }},
+		{"compacted", func() { Compact(db, 0, space.AllBuckets()) }},
 	} {
 		step.take()
 		check(step.name, all, "u2", "u5", "u8")

@@ -9,6 +9,7 @@ import (
 	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/shard/search"
+	"tandem/shard/space"
 )
 
 // lastSlot has the highest prefix of all index records.
@@ -115,7 +116,7 @@ func TestGroupCountsAddUpAcrossFilesAndEndWithAWipe(t *testing.T) {
 			if got, wrong := countGroup(t, db, -1), checkIndexes(t, db, users); got != 10 || wrong != 0 {
 				t.Errorf("%s, %s a compaction: got the count %d and the wrong indexes %b, want 10 and none", name, when, got, wrong)
 			}
-			Compact(db, 0, shard.AllBuckets())
+			Compact(db, 0, space.AllBuckets())
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"tandem/node/wal"
-	"tandem/shard"
+	"tandem/shard/walcheck"
 )
 
 // Log is the state of the WAL's single writer. Each batch passes through three steps, in this order: EncodeBatch,
@@ -39,7 +39,7 @@ type Log struct {
 	start   uint64   // the store's start number, which identifies this run of the process
 	batches uint64   // number of batches written
 	held    []int    // the shards that the store had at start-up, and those written since
-	totals  []uint64 // number of parts written, indexed by shard; Raft's are at shard.RaftShard
+	totals  []uint64 // number of parts written, indexed by shard; Raft's are at walcheck.RaftShard
 }
 
 // BeginLog prepares the WAL for writing. start is the store's start number, and held lists the store's shards. Replay
@@ -70,7 +70,7 @@ func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
 		sequence: r.Last,
 		start:    start,
 		held:     held,
-		totals:   make([]uint64, shard.RaftShard+1),
+		totals:   make([]uint64, walcheck.RaftShard+1),
 	}
 
 	logDir := filepath.Join(db.dir, logDirName)
@@ -124,7 +124,7 @@ func EncodeBatch(db DB, l Log, parts []Part, buffer []byte) (Log, []byte) {
 	shards := make([]int, len(parts))
 	for i := range parts {
 		if parts[i].Raft {
-			shards[i] = shard.RaftShard
+			shards[i] = walcheck.RaftShard
 			continue
 		}
 
@@ -134,7 +134,7 @@ func EncodeBatch(db DB, l Log, parts []Part, buffer []byte) (Log, []byte) {
 			l.held = append(slices.Clip(l.held), s) // a copy, because BeginLog's caller shares the array
 		}
 	}
-	head := shard.CountParts(l.start, l.batches, shards, l.held, l.totals)
+	head := walcheck.CountParts(l.start, l.batches, shards, l.held, l.totals)
 
 	// A batch is its head, the parts, and the batch's sequence number for each column family that they touch.
 	all := make([]Part, 0, len(parts)+2)

@@ -9,7 +9,7 @@ import (
 	"sort"
 
 	"tandem/node/wal"
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // windowBytes is how much of a segment is read at a time.
@@ -96,7 +96,7 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 		}
 
 		// Look for the batch by binary search within the segment, which reads about ten blocks.
-		start := 1 + sort.Search(shard.MaxSegmentBytes/wal.BlockSize, func(i int) bool {
+		start := 1 + sort.Search(space.MaxSegmentBytes/wal.BlockSize, func(i int) bool {
 			n, readErr := readAt(r.file, block, int64(1+i)*wal.BlockSize)
 			err = cmp.Or(err, readErr)
 			sequence := wal.SequenceOf(block[:n], r.logID, number)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"tandem/node/wal"
-	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/shard/views"
 )
 
@@ -128,7 +128,7 @@ func TestABatchIsFoundWithoutReadingItsSegment(t *testing.T) {
 		}
 	}
 	runtime.ReadMemStats(&after)
-	if each := (after.TotalAlloc - before.TotalAlloc) / batches; each > shard.MaxSegmentBytes/4 {
+	if each := (after.TotalAlloc - before.TotalAlloc) / batches; each > space.MaxSegmentBytes/4 {
 		t.Errorf("finding a batch allocates %d bytes, want at most a quarter of a segment", each)
 	}
 	if first := firstFrom(t, db, batches+1); first != 0 {

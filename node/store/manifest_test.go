@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // manifests returns the names of a store's manifests, and their contents.
@@ -38,7 +39,7 @@ func TestRenewManifestErasesTheKeysOfFormerFiles(t *testing.T) {
 		id := fmt.Sprint("deleted-user-", round)
 		flush(shard.Created, id)
 		flush(shard.Deleted, id)
-		Compact(db, 0, shard.AllBuckets())
+		Compact(db, 0, space.AllBuckets())
 		if _, content := manifests(db); !bytes.Contains(content, []byte(id)) {
 			t.Fatal("the manifest lacks the id even before, so the test would prove nothing")
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/walcheck"
 )
 
 // applyToMap applies a batch of puts and deletes to a map keyed by family and key, and reports whether its keys are
@@ -58,7 +59,7 @@ func TestMergedBatches(t *testing.T) {
 		lsn, counts, all := [4]uint64{}, [4]Buckets{}, []Part{}
 		want, got := map[string]string{}, map[string]string{}
 		for range 1 + rng.IntN(12) {
-			parts := []Part{{Bytes: appendBatchHead(nil, shard.BatchHead{Start: 1, Number: 2})}}
+			parts := []Part{{Bytes: appendBatchHead(nil, walcheck.BatchHead{Start: 1, Number: 2})}}
 			for range 1 + rng.IntN(4) {
 				s, entries := rng.IntN(4), []shard.Entry{}
 				for range 1 + rng.IntN(5) {
@@ -123,7 +124,7 @@ func BenchmarkMergeParts(b *testing.B) {
 	l, counts, all := shard.Layout{Nodes: 3, Shards: 24}, [24]Buckets{}, []Part{}
 	lsn := [24]uint64{}
 	for i := range 100 {
-		parts := []Part{{Bytes: appendBatchHead(nil, shard.BatchHead{Start: 1, Number: 2})}}
+		parts := []Part{{Bytes: appendBatchHead(nil, walcheck.BatchHead{Start: 1, Number: 2})}}
 		for j := range 10 {
 			id := fmt.Sprint("user-", i*10+j)
 			s, _ := shard.ShardOf(l, id)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // Options configure a database.
@@ -138,8 +138,8 @@ func databaseOptions(c Options) *grocksdb.Options {
 
 	// Level 0 starts with RocksDB's default of compacting after four flushes; see PaceCompactions. All shards become
 	// due together, and more flushes pile up while each awaits its turn. That must not stall writes.
-	o.SetLevel0SlowdownWritesTrigger(3 * shard.MaxFlushes)
-	o.SetLevel0StopWritesTrigger(4 * shard.MaxFlushes)
+	o.SetLevel0SlowdownWritesTrigger(3 * space.MaxFlushes)
+	o.SetLevel0StopWritesTrigger(4 * space.MaxFlushes)
 
 	// Creating a user begins with a lookup of its id, which usually does not exist. A Bloom filter lets that lookup
 	// skip the memtable.

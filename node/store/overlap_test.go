@@ -11,6 +11,7 @@ import (
 
 	"tandem/node/wal"
 	"tandem/shard"
+	"tandem/shard/walcheck"
 )
 
 // tailBlocks has the batch of each block that overlappedStore leaves in flight.
@@ -108,9 +109,9 @@ func TestEveryOutcomeOfOverlappingWrites(t *testing.T) {
 
 	for outcome := range 1 << len(tailBlocks) {
 		left, kept := cutPower(segment, outcome)
-		known := shard.LogKnown{Synced: shard.BatchHead{Start: 1, Number: 2}, SameBoot: true,
+		known := walcheck.Known{Synced: walcheck.BatchHead{Start: 1, Number: 2}, SameBoot: true,
 			Broken: recovered(left).Damage != ""}
-		if got, v := numbersIn(left), judged(left, known); !slices.Equal(got, kept) || v.End == shard.DamagedEnd {
+		if got, v := numbersIn(left), judged(left, known); !slices.Equal(got, kept) || v.End == walcheck.DamagedEnd {
 			t.Fatalf("outcome %d: got batches %v and %+v, want %v and no corruption", outcome, got, v, kept)
 		}
 		if outcome == 0 {
@@ -124,9 +125,9 @@ func TestEveryOutcomeOfOverlappingWrites(t *testing.T) {
 		followedBy := func(block []byte) []byte { return slices.Concat(written, block, make([]byte, wal.BlockSize)) }
 		later := followedBy(wal.AppendBatch(nil, header.LogID, 1, 7, 0, make([]byte, wal.BlockSize))[:wal.BlockSize])
 		for evidence, found := range map[string]bool{
-			"the sync note": judged(left, known).End == shard.DamagedEnd,
+			"the sync note": judged(left, known).End == walcheck.DamagedEnd,
 			"RocksDB":       wal.End(recovered(left), wal.Tables{Last: known.Synced.Number}).Damage != "",
-			"a later block": judged(later, shard.LogKnown{}).End == shard.DamagedEnd,
+			"a later block": judged(later, walcheck.Known{}).End == walcheck.DamagedEnd,
 		} {
 			if !found {
 				t.Errorf("outcome %d: %s proves a loss, but it passes as a torn tail", outcome, evidence)
@@ -146,7 +147,7 @@ func TestFlippedBitAmongOverlappingWrites(t *testing.T) {
 			flipped := slices.Clone(segment)
 			flipped[(firstTailBlock+i)*wal.BlockSize+at] ^= 1
 			for _, sameBoot := range []bool{false, true} {
-				v := shard.JudgeLog(LogPieces(recovered(flipped).Pieces), []int{0}, shard.LogKnown{SameBoot: sameBoot})
+				v := walcheck.Judge(LogPieces(recovered(flipped).Pieces), []int{0}, walcheck.Known{SameBoot: sameBoot})
 				if slices.Contains(v.Missing, 0) != sameBoot || v.Doubtful == sameBoot {
 					t.Errorf("byte %d of block %d of the tail, same boot %v: got %+v", at, i, sameBoot, v)
 				}
@@ -189,8 +190,8 @@ func TestEveryPatternOfTornSectors(t *testing.T) {
 			}
 		}
 
-		v := judged(left, shard.LogKnown{Synced: shard.BatchHead{Start: 1, Number: 2}, Broken: recovered(left).Damage != ""})
-		if got := numbersIn(left); !slices.Equal(got, kept) || v.End == shard.DamagedEnd || (v.Doubtful && !torn) {
+		v := judged(left, walcheck.Known{Synced: walcheck.BatchHead{Start: 1, Number: 2}, Broken: recovered(left).Damage != ""})
+		if got := numbersIn(left); !slices.Equal(got, kept) || v.End == walcheck.DamagedEnd || (v.Doubtful && !torn) {
 			t.Fatalf("sectors %x: got batches %v and %+v, want %v, no corruption and no needless doubt", pattern, got, v, kept)
 		}
 	}
@@ -215,7 +216,7 @@ func recoverOverlapped(t *testing.T, db DB, want []uint64) wal.Recovery {
 	}))
 	slices.Sort(stored)
 
-	if verdict.End == shard.DamagedEnd || !slices.Equal(seen, want) || !slices.Equal(stored, want) {
+	if verdict.End == walcheck.DamagedEnd || !slices.Equal(seen, want) || !slices.Equal(stored, want) {
 		t.Fatalf("got batches %v, users %v and %+v %s; want %v and no corruption", seen, stored, verdict, found.Damage, want)
 	}
 

@@ -13,7 +13,9 @@ import (
 
 	"tandem/node/wal"
 	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/shard/views"
+	"tandem/shard/walcheck"
 )
 
 // scripts are the functions that losePower can run, by name. Each prints a line whenever something must have become
@@ -53,7 +55,7 @@ func walScript(root string) error {
 	}
 
 	for n := uint64(1); n <= scriptBatches; n++ {
-		size := [...]int64{1, 4, 8, 1, 4, 1}[n-1] * shard.MinSegmentBytes
+		size := [...]int64{1, 4, 8, 1, 4, 1}[n-1] * space.MinSegmentBytes
 		if l, err = NextSegment(WithSegmentBytes(l, size), 1); err != nil || StateOf(l).Bytes != size {
 			return errors.Join(fmt.Errorf("got %+v, want a segment of %d bytes", StateOf(l), size), err)
 		}
@@ -66,7 +68,7 @@ func walScript(root string) error {
 		switch n {
 		case 1:
 			path, _ := NeedsSpare(dir)
-			err = KeepSpare(dir, CreateZeroFile(path, 4*shard.MinSegmentBytes))
+			err = KeepSpare(dir, CreateZeroFile(path, 4*space.MinSegmentBytes))
 		case 3:
 			err = errors.Join(Flush(db, true), SaveFlush(l, n))
 			l = AdoptSavedFlush(l, n)
@@ -136,8 +138,8 @@ func TestPowerLossKeepsTheWALWithoutUnsyncedNames(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		verdict := shard.JudgeLog(LogPieces(r.Pieces), nil, shard.LogKnown{Broken: r.Damage != ""})
-		if verdict.End != shard.CleanEnd || r.Last < acknowledged {
+		verdict := walcheck.Judge(LogPieces(r.Pieces), nil, walcheck.Known{Broken: r.Damage != ""})
+		if verdict.End != walcheck.CleanEnd || r.Last < acknowledged {
 			return fmt.Errorf("the WAL ends at batch %d: %+v %s", r.Last, verdict, r.Damage)
 		}
 		return checkSegments(dir)
@@ -244,7 +246,7 @@ func TestRecycledHeaderUnderTheOldNameIsNotCorruption(t *testing.T) {
 	_, l := storeWithSegments(t, 4, 2, func(string, int) {})
 	header := func(flushed uint64) []byte {
 		return wal.AppendHeader(nil, wal.Header{LogID: l.note.LogID, Segment: 5, Flushed: flushed,
-			Blocks: shard.MinSegmentBytes / wal.BlockSize})
+			Blocks: space.MinSegmentBytes / wal.BlockSize})
 	}
 
 	for _, c := range []struct {

@@ -19,6 +19,8 @@ import (
 
 	"tandem/node/wal"
 	"tandem/shard"
+	"tandem/shard/space"
+	"tandem/shard/walcheck"
 )
 
 var powerLosses = flag.Int("power.losses", 15, "how many images of a file system TestPowerLoss checks")
@@ -73,7 +75,7 @@ func runWriter(dir string) error {
 		l, batch = EncodeBatch(db, l, []Part{part}, batch)
 		if blocks, needed := NeedsSegment(l, batch); needed {
 			lasts[before.Segment] = before.Sequence
-			l, err = NextSegment(WithSegmentBytes(l, shard.MinSegmentBytes<<(before.Segment%5)), blocks)
+			l, err = NextSegment(WithSegmentBytes(l, space.MinSegmentBytes<<(before.Segment%5)), blocks)
 		}
 		if err == nil {
 			l, err = Append(l, batch)
@@ -181,8 +183,8 @@ func readStore(dir string) (users map[string]uint64, r wal.Recovery, err error) 
 	if r, _, err = RecoverLog(db, dir, 0, nil); err != nil {
 		return nil, r, err
 	}
-	v := shard.JudgeLog(LogPieces(r.Pieces), held, shard.LogKnown{Broken: r.Damage != ""})
-	if v.End == shard.DamagedEnd {
+	v := walcheck.Judge(LogPieces(r.Pieces), held, walcheck.Known{Broken: r.Damage != ""})
+	if v.End == walcheck.DamagedEnd {
 		return nil, r, fmt.Errorf("the WAL is corrupt: %+v, %s", v, r.Damage)
 	}
 	users = map[string]uint64{}

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"tandem/node/wal"
-	"tandem/shard"
+	"tandem/shard/walcheck"
 )
 
 // logNoteKey is the local key that stores a wal.Note, the database's record of its WAL. Each field of the note takes 8
@@ -149,28 +149,28 @@ func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Re
 	return wal.End(recovery, tables), acc, err
 }
 
-// LogPieces converts the batches and defects found in the WAL into the input of shard.JudgeLog. That function needs
-// only the kind of each piece, and the shard.BatchHead of each intact batch. A batch without a valid head counts as
+// LogPieces converts the batches and defects found in the WAL into the input of walcheck.Judge. That function needs
+// only the kind of each piece, and the walcheck.BatchHead of each intact batch. A batch without a valid head counts as
 // corrupt.
-func LogPieces(found []wal.Piece) []shard.LogPiece {
-	pieces := make([]shard.LogPiece, len(found))
+func LogPieces(found []wal.Piece) []walcheck.Piece {
+	pieces := make([]walcheck.Piece, len(found))
 	for i, piece := range found {
 		switch piece.Kind {
 		case wal.Begun:
-			pieces[i].Kind = shard.BegunBatch
+			pieces[i].Kind = walcheck.BegunBatch
 		case wal.Bad:
-			pieces[i].Kind = shard.BadPlace
+			pieces[i].Kind = walcheck.BadPlace
 		case wal.Cut:
-			pieces[i].Kind = shard.CutPlace
+			pieces[i].Kind = walcheck.CutPlace
 		case wal.Whole:
-			pieces[i].Kind = shard.BadPlace
+			pieces[i].Kind = walcheck.BadPlace
 			if len(piece.Batch) <= batchPrefixSize {
 				continue
 			}
 
 			first, _, err := cutRecord(piece.Batch[batchPrefixSize:])
 			if head, ok := decodeBatchHead(first); ok && err == nil {
-				pieces[i] = shard.LogPiece{Kind: shard.WholeBatch, Head: head}
+				pieces[i] = walcheck.Piece{Kind: walcheck.WholeBatch, Head: head}
 			}
 		}
 	}
@@ -225,7 +225,7 @@ func Replay(db DB, r wal.Recovery) error {
 
 		missing, err := filterBatch(piece.Batch, func(family uint32) bool {
 			last, exists := applied[family]
-			return exists && shard.Replays(last, piece.Sequence)
+			return exists && walcheck.Replays(last, piece.Sequence)
 		})
 		if err != nil {
 			return err

@@ -12,7 +12,9 @@ import (
 
 	"tandem/node/wal"
 	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/shard/views"
+	"tandem/shard/walcheck"
 )
 
 // loggedBatches creates a store whose WAL has batches with parts of random shards and of Raft. It returns the path and
@@ -28,7 +30,7 @@ func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts m
 	if err = errors.Join(err, bad); err != nil {
 		t.Fatal(err)
 	}
-	l = WithSegmentBytes(l, shard.MaxSegmentBytes)
+	l = WithSegmentBytes(l, space.MaxSegmentBytes)
 	rng := rand.New(rand.NewPCG(1, 2))
 	lsns, counts := map[int]uint64{}, map[int]*Buckets{}
 	parts = map[uint64][]int{}
@@ -39,7 +41,7 @@ func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts m
 			if rng.IntN(8) == 0 {
 				group = append(group, RaftPart(RaftFamilyID(db), []views.SavedEntry{{Key: "h", Value: []byte("hard")}},
 					nil))
-				parts[number] = append(parts[number], shard.RaftShard)
+				parts[number] = append(parts[number], walcheck.RaftShard)
 				continue
 			}
 			if counts[s] == nil {
@@ -78,16 +80,16 @@ func recovered(file []byte) wal.Recovery {
 	return wal.End(wal.Add(wal.Begin(wal.Note{LogID: h.LogID}), wal.Read(h.LogID, 1, file)), wal.Tables{})
 }
 
-// judged returns the verdict of shard.JudgeLog on such a WAL.
-func judged(file []byte, known shard.LogKnown) shard.LogVerdict {
-	return shard.JudgeLog(LogPieces(recovered(file).Pieces), heldBy(testLayout, 0), known)
+// judged returns the verdict of walcheck.Judge on such a WAL.
+func judged(file []byte, known walcheck.Known) walcheck.Verdict {
+	return walcheck.Judge(LogPieces(recovered(file).Pieces), heldBy(testLayout, 0), known)
 }
 
 // numbersIn returns the numbers of the intact batches in such a WAL.
 func numbersIn(file []byte) []uint64 {
 	numbers := []uint64{}
 	for _, p := range LogPieces(recovered(file).Pieces) {
-		if p.Kind == shard.WholeBatch {
+		if p.Kind == walcheck.WholeBatch {
 			numbers = append(numbers, p.Head.Number)
 		}
 	}
@@ -115,11 +117,11 @@ func TestTornAppendIsNotCorruption(t *testing.T) {
 		if left := numbersIn(torn); len(left) != n-1 {
 			t.Fatalf("batch %d is torn: got %d intact batches, want all earlier ones", n, len(left))
 		}
-		if v := judged(torn, shard.LogKnown{SameBoot: true}); v.End == shard.DamagedEnd {
+		if v := judged(torn, walcheck.Known{SameBoot: true}); v.End == walcheck.DamagedEnd {
 			t.Fatalf("batch %d is torn: got %+v, want no corruption", n, v)
 		}
-		v := judged(torn, shard.LogKnown{Synced: shard.BatchHead{Start: 1, Number: uint64(n)}})
-		if v.End != shard.DamagedEnd || len(v.Missing) != len(heldBy(testLayout, 0))+1 {
+		v := judged(torn, walcheck.Known{Synced: walcheck.BatchHead{Start: 1, Number: uint64(n)}})
+		if v.End != walcheck.DamagedEnd || len(v.Missing) != len(heldBy(testLayout, 0))+1 {
 			t.Fatalf("batch %d is torn but known to be synced: got %+v, want all shards corrupt", n, v)
 		}
 	}
@@ -138,7 +140,7 @@ func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
 		bad := slices.Clone(file)
 		bad[at] ^= 1 << (at % 8)
 		left := numbersIn(bad)
-		v := judged(bad, shard.LogKnown{})
+		v := judged(bad, walcheck.Known{})
 		hurt := []int{}
 		for number, shards := range parts {
 			if !slices.Contains(left, number) {
@@ -147,14 +149,14 @@ func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
 		}
 		flips++
 		if len(left) == len(parts)-1 && !slices.Contains(left, last) {
-			if same := judged(bad, shard.LogKnown{SameBoot: true}); v.End == shard.CleanEnd ||
-				same.End != shard.DamagedEnd {
+			if same := judged(bad, walcheck.Known{SameBoot: true}); v.End == walcheck.CleanEnd ||
+				same.End != walcheck.DamagedEnd {
 				t.Fatalf("bit %d of byte %d, in the last batch: got %+v after a reboot and %+v without; want an unclean end and corruption", at%8, at, v, same)
 			}
 			continue
 		}
 		for _, s := range hurt {
-			if !slices.Contains(v.Missing, s) || v.End != shard.DamagedEnd {
+			if !slices.Contains(v.Missing, s) || v.End != walcheck.DamagedEnd {
 				t.Fatalf("bit %d of byte %d: shard %d lost a part, and the verdict is %+v", at%8, at, s, v)
 			}
 		}
@@ -190,7 +192,7 @@ func TestReplayMatchesTheVerdict(t *testing.T) {
 		if err := os.WriteFile(SegmentPath(c.Data, 1), bad, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		v := judged(bad, shard.LogKnown{})
+		v := judged(bad, walcheck.Known{})
 		db, err := Open(c, false, false, false)
 		found := wal.Recovery{}
 		if err == nil {
@@ -207,7 +209,7 @@ func TestReplayMatchesTheVerdict(t *testing.T) {
 			scan := OpenScan(db, s)
 			err = WalkScan(scan, []byte{shard.UserPrefix}, func(_, _ []byte) bool { users++; return true })
 			CloseScan(scan)
-			if err != nil || !slices.Contains(v.Missing, s) && v.End == shard.DamagedEnd && users != wants[s] {
+			if err != nil || !slices.Contains(v.Missing, s) && v.End == walcheck.DamagedEnd && users != wants[s] {
 				t.Errorf("byte %d: shard %d has %d users, want %d; verdict %+v, error %v", at, s, users, wants[s], v,
 					err)
 			}

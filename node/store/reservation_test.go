@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // someReservations returns n reservations in key order.
@@ -75,7 +76,7 @@ func TestReservationsOfASnapshotAreCountedAndOutliveTheIndexes(t *testing.T) {
 	c.Reserved = new(uint64)
 	want := someReservations(5)
 	applyParts(t, db, RecordsPart(c, want[:2]), RecordsPart(c, want[2:]), WithoutIndexes(Part{}, c.Family, 3))
-	Compact(db, 0, shard.AllBuckets())
+	Compact(db, 0, space.AllBuckets())
 
 	if got, cursor, err := readRecords(db); err != nil || !slices.Equal(got, want) || Total(cursor.Counts) != 0 {
 		t.Errorf("got %+v, %v; want %+v and no users", got, err, want)
@@ -104,7 +105,7 @@ func TestLiveReservationsAreNoGarbageButDeletedOnesAreReclaimed(t *testing.T) {
 		t.Fatal(err)
 	}
 	garbage.Overwrites = 100
-	if _, due := shard.ReclaimSampled(shard.WithoutReservations(garbage, n, size), shard.Sample{}, 1); due {
+	if _, due := space.ReclaimSampled(space.WithoutReservations(garbage, n, size), space.Sample{}, 1); due {
 		t.Errorf("a compaction is due for %+v, of which %d bytes are live reservations", garbage, size)
 	}
 

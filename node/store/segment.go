@@ -14,6 +14,7 @@ import (
 
 	"tandem/node/wal"
 	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // The WAL's directory within the data directory, and the files in it.
@@ -68,7 +69,7 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	if err := clearPath(temp); err != nil { // a killed process may have left a file at this path
 		return fail(err)
 	}
-	least := max(int64(blocks)*wal.BlockSize, shard.MinSegmentBytes)
+	least := max(int64(blocks)*wal.BlockSize, space.MinSegmentBytes)
 	wanted := max(least, l.nextSegmentBytes)
 	size := takeSpare(logDir, temp)
 	if size < least || size > 2*wanted {
@@ -279,11 +280,11 @@ func PruneSegment(path string, spare bool) error {
 	return os.Rename(staged, filepath.Join(dir.Name(), spareName))
 }
 
-// YieldWAL deletes optional WAL (shard.YieldLog) from a store that is not open, if its disk is short of room. It
+// YieldWAL deletes optional WAL (space.YieldLog) from a store that is not open, if its disk is short of room. It
 // returns the bytes of the deleted segments. Opening a store needs free space, so a node could otherwise never start on
 // a disk that its own WAL has filled.
 func YieldWAL(dir string) (int64, error) {
-	room := shard.Room(DiskSpace(DB{dir: dir}))
+	room := space.Room(DiskSpace(DB{dir: dir}))
 	if room >= 0 {
 		return 0, nil
 	}
@@ -292,9 +293,9 @@ func YieldWAL(dir string) (int64, error) {
 	}
 
 	// Copies that were set aside yield first. The running node reports those that cannot be removed.
-	_, _, _ = PruneAsideCopies(dir, shard.Ages{}, shard.Forever, -room)
+	_, _, _ = PruneAsideCopies(dir, shard.Ages{}, space.Forever, -room)
 
-	return yieldSegments(dir, -shard.Room(DiskSpace(DB{dir: dir})))
+	return yieldSegments(dir, -space.Room(DiskSpace(DB{dir: dir})))
 }
 
 // yieldSegments deletes the spare file, and as many optional segments as it takes to free the given bytes. The newest
@@ -307,7 +308,7 @@ func yieldSegments(dir string, bytes int64) (int64, error) {
 	}
 
 	var newest wal.Header
-	segments := make([]shard.LogSegment, len(numbers))
+	segments := make([]space.LogSegment, len(numbers))
 	last := uint64(math.MaxUint64) // an upper bound on the sequence numbers in the segment
 
 	for i, number := range slices.Backward(numbers) {
@@ -326,13 +327,13 @@ func yieldSegments(dir string, bytes int64) (int64, error) {
 		if age < 0 { // the clock was set back; count from now, or the disk would stay full until it has caught up
 			_ = os.Chtimes(SegmentPath(dir, number), time.Time{}, time.Now())
 		}
-		segments[i] = shard.LogSegment{Last: last, Bytes: info.Size(), Closed: -int64(age)}
+		segments[i] = space.LogSegment{Last: last, Bytes: info.Size(), Closed: -int64(age)}
 		if first := wal.SequenceOf(head[wal.BlockSize:], header.LogID, number); first > 0 {
 			last = first - 1
 		}
 	}
 
-	n, freed := shard.YieldLog(segments, newest.Flushed, 0, bytes)
+	n, freed := space.YieldLog(segments, newest.Flushed, 0, bytes)
 	for _, number := range numbers[:n] {
 		if err := PruneSegment(SegmentPath(dir, number), false); err != nil {
 			return 0, err

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tandem/node/wal"
-	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // Pruning creates and removes the spare at any time. That must not affect a new segment, which has the size stated in
@@ -39,14 +39,14 @@ func TestPruningDoesNotDisturbNextSegment(t *testing.T) {
 				return
 			default:
 			}
-			errs = errors.Join(errs, os.WriteFile(other, make([]byte, shard.MinSegmentBytes), 0o600), PruneSegment(other, true))
+			errs = errors.Join(errs, os.WriteFile(other, make([]byte, space.MinSegmentBytes), 0o600), PruneSegment(other, true))
 			if n%2 == 0 {
 				errs = errors.Join(errs, DropSpare(dir))
 			}
 		}
 	}()
 	for n := range 30 {
-		blocks := shard.MinSegmentBytes/wal.BlockSize + n%2
+		blocks := space.MinSegmentBytes/wal.BlockSize + n%2
 		if l, err = NextSegment(l, blocks); err != nil {
 			t.Errorf("segment %d: %v", n+1, err)
 			break
@@ -81,7 +81,7 @@ func TestInvalidSpareIsNotUsed(t *testing.T) {
 				l, err = NextSegment(l, 1)
 			}
 			info, bad := os.Lstat(SegmentPath(dir, l.segment))
-			if err = errors.Join(err, bad); err != nil || !info.Mode().IsRegular() || info.Size() != shard.MinSegmentBytes {
+			if err = errors.Join(err, bad); err != nil || !info.Mode().IsRegular() || info.Size() != space.MinSegmentBytes {
 				t.Fatal(name, info, err)
 			}
 		}

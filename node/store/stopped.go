@@ -8,6 +8,7 @@ import (
 
 	"tandem/node/wal"
 	"tandem/shard"
+	"tandem/shard/walcheck"
 )
 
 // ErrNoIdentity reports a store whose first start ended before it recorded its identity.
@@ -111,7 +112,7 @@ func OpenStopped(dir string, options StoppedOptions) (s Stopped, err error) {
 }
 
 // findMarks returns the corruption marks of the store in dir, whose entries are names. See StoppedOptions.AsNode.
-func findMarks(s Stopped, dir string, names []string, verdict shard.LogVerdict,
+func findMarks(s Stopped, dir string, names []string, verdict walcheck.Verdict,
 	asNode bool) (map[int]shard.Mark, error) {
 	marks, err := ReadMarks(dir)
 	if err != nil {
@@ -122,7 +123,7 @@ func findMarks(s Stopped, dir string, names []string, verdict shard.LogVerdict,
 	switch {
 	case err != nil:
 		return nil, err
-	case !asNode && verdict.End == shard.DamagedEnd:
+	case !asNode && verdict.End == walcheck.DamagedEnd:
 		return nil, fmt.Errorf("%w: the WAL is corrupt (%s): start the node once so that it marks the affected shards, "+
 			"then check STATUS", ErrDataDir, cmp.Or(s.Recovery.Damage, "stored writes cannot be read"))
 	case !asNode && lost:

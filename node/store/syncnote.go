@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tandem/node/wal"
-	"tandem/shard"
+	"tandem/shard/walcheck"
 )
 
 // The file that stores the SyncNote has two slots that are written alternately, so one stays intact if a write is torn.
@@ -26,7 +26,7 @@ const (
 // from an append that a crash interrupted. The note is obsolete once a segment header shows that RocksDB has flushed
 // that batch.
 type SyncNote struct {
-	Head     shard.BatchHead // the batch's start number and batch number; Counts is empty
+	Head     walcheck.BatchHead // the batch's start number and batch number; Counts is empty
 	Sequence uint64
 	// Boot is the BootID when the note was written. It is set to 0 after a failed write, which may have left garbage
 	// after the batch: recovery tolerates such garbage only after a reboot, and 0 counts as one.
@@ -35,7 +35,7 @@ type SyncNote struct {
 
 // LastSynced returns the sync note for the last batch of l. Do not use the note if the last append to l failed.
 func LastSynced(l Log, boot uint64) SyncNote {
-	head := shard.BatchHead{Start: l.start, Number: l.batches}
+	head := walcheck.BatchHead{Start: l.start, Number: l.batches}
 
 	return SyncNote{Head: head, Sequence: l.sequence, Boot: boot}
 }
@@ -70,7 +70,7 @@ func newestSyncNote(data []byte) SyncNote {
 			continue
 		}
 
-		head := shard.BatchHead{Start: binary.BigEndian.Uint64(data), Number: binary.BigEndian.Uint64(data[8:])}
+		head := walcheck.BatchHead{Start: binary.BigEndian.Uint64(data), Number: binary.BigEndian.Uint64(data[8:])}
 		if head.Start > newest.Head.Start || head.Start == newest.Head.Start && head.Number >= newest.Head.Number {
 			newest = SyncNote{
 				Head:     head,
@@ -115,17 +115,17 @@ func WriteSyncNote(dir string, note SyncNote, slot int64) error {
 
 // VerifyWAL compares the WAL that was recovered from a data directory with the sync note. It reports how the WAL ends,
 // and which of the given shards have lost writes.
-func VerifyWAL(dir string, found wal.Recovery, shards []int) (shard.LogVerdict, error) {
+func VerifyWAL(dir string, found wal.Recovery, shards []int) (walcheck.Verdict, error) {
 	note, err := ReadSyncNote(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return shard.LogVerdict{}, err
+		return walcheck.Verdict{}, err
 	}
 	if note.Sequence <= found.Note.Flushed { // ignore the note: its batch is flushed, and may have been pruned
-		note.Head = shard.BatchHead{}
+		note.Head = walcheck.BatchHead{}
 	}
 
 	boot := BootID()
-	known := shard.LogKnown{Synced: note.Head, SameBoot: note.Boot == boot && boot != 0, Broken: found.Damage != ""}
+	known := walcheck.Known{Synced: note.Head, SameBoot: note.Boot == boot && boot != 0, Broken: found.Damage != ""}
 
-	return shard.JudgeLog(LogPieces(found.Pieces), shards, known), nil
+	return walcheck.Judge(LogPieces(found.Pieces), shards, known), nil
 }

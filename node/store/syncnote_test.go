@@ -5,13 +5,13 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/shard"
+	"tandem/shard/walcheck"
 )
 
 // The newest intact sync note is used, whatever happened to the other slot.
 func TestSyncNoteSurvivesATornWrite(t *testing.T) {
-	older := SyncNote{shard.BatchHead{Start: 3, Number: 70}, 12, 99}
-	newer := SyncNote{shard.BatchHead{Start: 3, Number: 71}, 13, 99}
+	older := SyncNote{walcheck.BatchHead{Start: 3, Number: 70}, 12, 99}
+	newer := SyncNote{walcheck.BatchHead{Start: 3, Number: 71}, 13, 99}
 	file := appendSyncNote(appendSyncNote(nil, newer), older)
 	if got := newestSyncNote(file); fmt.Sprint(got) != fmt.Sprint(newer) {
 		t.Errorf("got %+v, want the newer note", got)

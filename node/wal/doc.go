@@ -40,5 +40,5 @@
 //
 // A tail with only unwritten blocks was never acknowledged. A block that fails its CRC is ambiguous: the disk may have
 // torn it, or garbled an acknowledged one. Scan reports it as Bad, and unless other evidence shows corruption,
-// shard.JudgeLog calls the end doubtful.
+// walcheck.Judge calls the end doubtful.
 package wal

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/shard/views"
 )
 
@@ -38,7 +39,7 @@ func Wanted(state *views.State, w *Watch, timing Timing, pressed []int) Wish {
 			if w.Present[node] > 0 {
 				wish.Left[node] = back - w.Present[node]
 			}
-		case w.Present[node] > 0 || timing.After == shard.Forever:
+		case w.Present[node] > 0 || timing.After == space.Forever:
 			continue
 		case left > 0:
 			wish.Left[node] = left
@@ -70,7 +71,7 @@ func MayChange(state *views.State, w *Watch, timing Timing) bool {
 		if !slices.Contains(t.Ring, node) {
 			return w.Present[node] >= timing.Back<<w.nodes[node].sickness
 		}
-		return timing.After != shard.Forever && max(w.Silent[node], w.nodes[node].lagging) >= timing.Brief
+		return timing.After != space.Forever && max(w.Silent[node], w.nodes[node].lagging) >= timing.Brief
 	})
 }
 
@@ -92,7 +93,7 @@ func patience(all []shard.View, node int, timing Timing, pressed []int) int64 {
 // Survey is what the nodes have reported.
 type Survey struct {
 	Shards []shard.Transfer // by shard: its size
-	Room   map[int]int64    // by node that has responded: its shard.Room
+	Room   map[int]int64    // by node that has responded: its space.Room
 }
 
 // Plan returns the topology to propose in order to fulfil a wish, or nil if there is none. waiting says why some or all

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/space"
 	"tandem/shard/views"
 )
 
@@ -48,7 +49,7 @@ func TestWhenHealingBegins(t *testing.T) {
 		"its witness is nearly full":     {30 * minute, 5e9, false, []int{0}, true},
 		"a restart beside that witness":  {30 * minute, 2e9, false, []int{0}, false},
 		"another witness is nearly full": {30 * minute, minute, false, []int{2}, false},
-		"healing is off":                 {shard.Forever, 9999 * minute, true, []int{0}, false},
+		"healing is off":                 {space.Forever, 9999 * minute, true, []int{0}, false},
 	} {
 		state, _ := withDeadNode(3)
 		if c.alone {

@@ -158,7 +158,7 @@ func IsSick(w *Watch, node int, timing Timing) bool {
 
 // Timing says how long healing waits, in ns.
 type Timing struct {
-	After   int64 // for a node that is silent or out of sync; shard.Forever turns healing off
+	After   int64 // for a node that is silent or out of sync; space.Forever turns healing off
 	Alone   int64 // at most, if one of its shards is on one disk
 	Pressed int64 // at most, if a witness is about to give up; it outlasts a restart
 	Back    int64 // before a node that has returned gets its share

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/shard/diskhealth"
 )
 
 // waitBehind returns how long a stopping node waits behind an obstacle that lasts for the given time.
@@ -22,7 +23,7 @@ func TestStopWaitsWhileThatCanHelp(t *testing.T) {
 	leaving.Leaving = true
 	suspended.Unhealthy = true
 	leaderless := Event{Kind: RaftLost}
-	full := Event{Kind: DiskChanged, Disk: shard.DiskSlow}
+	full := Event{Kind: DiskChanged, Disk: diskhealth.Slow}
 	up := Contact{Connected: true, Calls: true}
 	inSync := Contact{Connected: true, Calls: true, Suffices: true}
 

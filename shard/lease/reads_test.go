@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/diskhealth"
 )
 
 // A leader that cannot read its data hands the shard over, provided that its backup requests leases. A backup that
@@ -13,9 +14,9 @@ func TestLeaderThatCannotReadHandsOver(t *testing.T) {
 		trouble Event
 		asks    bool // the backup requests leases
 	}{
-		"a read hangs":                  {Event{Kind: ReadsChanged, Disk: shard.DiskSlow}, true},
+		"a read hangs":                  {Event{Kind: ReadsChanged, Disk: diskhealth.Slow}, true},
 		"a read fails":                  {Event{Kind: NoticeGiven, Notice: shard.ReadsFail}, true},
-		"the backup cannot read either": {Event{Kind: ReadsChanged, Disk: shard.DiskSlow}, false},
+		"the backup cannot read either": {Event{Kind: ReadsChanged, Disk: diskhealth.Slow}, false},
 	} {
 		p, claims := sessionAt(0, inSync, 1000*ms), []Claim{{0, inSync.Epoch}}
 		pass := func(from, to int64, asked []Claim) (drains int) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/diskhealth"
 )
 
 // An idle session ticks and pings at multiples of the ping interval, however late the previous tick was. A leader does
@@ -59,7 +60,7 @@ func TestTicksAreFrequentWhenSomethingCouldBecomeDue(t *testing.T) {
 		"a backup with a recent grant":  {p: sessionAt(1, inSync, 1000*ms), event: ping, want: regular},
 		"a backup with no recent grant": {p: sessionAt(1, inSync, 980*ms), event: Event{Kind: RaftElected}, want: early},
 		"an open proposal":              {p: leader(inSync), event: backupFails, want: early},
-		"a slow disk":                   {p: leader(alone), event: Event{Kind: DiskChanged, Disk: shard.DiskSlow}, want: early},
+		"a slow disk":                   {p: leader(alone), event: Event{Kind: DiskChanged, Disk: diskhealth.Slow}, want: early},
 		"a leaving node":                {p: leader(alone), event: Event{Kind: LeaveAsked}, want: early},
 		"a broken connection":           {p: leader(inSync), event: Event{Kind: LinkBroken}, want: early},
 	} {

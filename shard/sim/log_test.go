@@ -7,11 +7,12 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/walcheck"
 )
 
 // simBatch is a WAL batch that was synced since the process started.
 type simBatch struct {
-	head  shard.BatchHead
+	head  walcheck.BatchHead
 	parts []simPart
 }
 
@@ -22,10 +23,10 @@ type simLog struct {
 	log        []simBatch
 	number     uint64
 	totals     []uint64
-	synced     shard.BatchHead // the last batch that the node has recorded as synced
-	unreadable []int           // unreadable batches, by index in log
-	skipped    []int           // readable batches that recovery skips because they follow an unreadable one
-	cut        int             // number of batches missing from the end
+	synced     walcheck.BatchHead // the last batch that the node has recorded as synced
+	unreadable []int              // unreadable batches, by index in log
+	skipped    []int              // readable batches that recovery skips because they follow an unreadable one
+	cut        int                // number of batches missing from the end
 }
 
 // maxLogBatches limits the length of a simulated log. Above it, the older batches are checkpointed into the base state.
@@ -54,7 +55,7 @@ func (d *simDisk) begin() {
 	d.writeAhead = simLog{
 		shards:  copyShards(d.shards),
 		entries: maps.Clone(d.entries),
-		totals:  make([]uint64, shard.RaftShard+1),
+		totals:  make([]uint64, walcheck.RaftShard+1),
 	}
 }
 
@@ -71,16 +72,16 @@ func (w *simWorld) appendBatch(n *simNode, parts []simPart) {
 	for i := range parts {
 		shards[i] = parts[i].shard
 		if isRaftPart(parts[i]) {
-			shards[i] = shard.RaftShard
+			shards[i] = walcheck.RaftShard
 		}
 	}
 
 	l := &n.disk.writeAhead
 	l.number++
-	head := shard.CountParts(n.start.Number, l.number, shards, w.heldBy(n), l.totals)
+	head := walcheck.CountParts(n.start.Number, l.number, shards, w.heldBy(n), l.totals)
 	l.log = append(l.log, simBatch{head: head, parts: slices.Clone(parts)})
 	if w.chance(30) { // a real node records this only now and then
-		l.synced = shard.BatchHead{Start: head.Start, Number: head.Number}
+		l.synced = walcheck.BatchHead{Start: head.Start, Number: head.Number}
 	}
 
 	if len(l.log) > maxLogBatches {
@@ -255,9 +256,9 @@ func (w *simWorld) recover(n *simNode) {
 	}
 
 	// A store that has lost its Raft state rejoins under the next generation of its member id.
-	if shard.MarkHolds(d.marks[shard.RaftShard], n.member, 0) {
+	if shard.MarkHolds(d.marks[walcheck.RaftShard], n.member, 0) {
 		w.counters["corruption: the Raft state"]++
-		delete(d.marks, shard.RaftShard)
+		delete(d.marks, walcheck.RaftShard)
 		generation := shard.GenerationOf(n.member)
 		w.countRare(displacerLosesRaft, generation == shard.Displaces)
 		next, _ := shard.NextGeneration(generation, 0) // only a new store displaces another
@@ -271,13 +272,13 @@ func (w *simWorld) recover(n *simNode) {
 	d.begin()
 }
 
-// recoverDamagedLog sets a node's disk to what is left of its log. If shard.JudgeLog sees the damage, it must name
+// recoverDamagedLog sets a node's disk to what is left of its log. If walcheck.Judge sees the damage, it must name
 // every shard that has lost something.
 func (w *simWorld) recoverDamagedLog(n *simNode) {
 	d := &n.disk
 	pieces, shards, entries := w.readDamagedLog(&d.writeAhead)
-	known := shard.LogKnown{Synced: d.writeAhead.synced, SameBoot: n.lost < n.process-1}
-	verdict := shard.JudgeLog(pieces, w.heldBy(n), known)
+	known := walcheck.Known{Synced: d.writeAhead.synced, SameBoot: n.lost < n.process-1}
+	verdict := walcheck.Judge(pieces, w.heldBy(n), known)
 	w.tracef("node %d: WAL check result: %+v", n.number, verdict)
 
 	for s, found := range shards {
@@ -287,7 +288,7 @@ func (w *simWorld) recoverDamagedLog(n *simNode) {
 		}
 
 		isOverlooked := !found.hasDataOf(before) && !slices.Contains(verdict.Missing, s)
-		if isOverlooked && verdict.End == shard.DamagedEnd {
+		if isOverlooked && verdict.End == walcheck.DamagedEnd {
 			w.fail("node %d: shard %d lost writes to WAL corruption, but recovery did not report it: got LSN %d, want %d",
 				n.number, s, found.last, before.last)
 		}
@@ -307,7 +308,7 @@ func (w *simWorld) recoverDamagedLog(n *simNode) {
 }
 
 // readDamagedLog returns what a start finds in a log, and the state after the batches that it replays.
-func (w *simWorld) readDamagedLog(l *simLog) (pieces []shard.LogPiece, shards []*simShard, entries map[string][]byte) {
+func (w *simWorld) readDamagedLog(l *simLog) (pieces []walcheck.Piece, shards []*simShard, entries map[string][]byte) {
 	shards = copyShards(l.shards)
 	entries = maps.Clone(l.entries)
 
@@ -315,13 +316,13 @@ func (w *simWorld) readDamagedLog(l *simLog) (pieces []shard.LogPiece, shards []
 		switch {
 		case slices.Contains(l.unreadable, i):
 			if w.chance(30) { // the damage begins in the middle of the batch
-				pieces = append(pieces, shard.LogPiece{Kind: shard.BegunBatch})
+				pieces = append(pieces, walcheck.Piece{Kind: walcheck.BegunBatch})
 			}
-			pieces = append(pieces, shard.LogPiece{Kind: shard.BadPlace})
+			pieces = append(pieces, walcheck.Piece{Kind: walcheck.BadPlace})
 		case slices.Contains(l.skipped, i):
-			pieces = append(pieces, shard.LogPiece{Kind: shard.PassedBatch, Head: b.head})
+			pieces = append(pieces, walcheck.Piece{Kind: walcheck.PassedBatch, Head: b.head})
 		default:
-			pieces = append(pieces, shard.LogPiece{Kind: shard.WholeBatch, Head: b.head})
+			pieces = append(pieces, walcheck.Piece{Kind: walcheck.WholeBatch, Head: b.head})
 			takeParts(shards, entries, b.parts)
 		}
 	}
@@ -351,7 +352,7 @@ func (s *simShard) replaceData(from *simShard) {
 
 // copyOf returns the number of a shard's current copy, or 0 for the Raft state, whose copies are not numbered.
 func (d *simDisk) copyOf(s int) uint32 {
-	if s == shard.RaftShard {
+	if s == walcheck.RaftShard {
 		return 0
 	}
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"tandem/shard"
+	"tandem/shard/diskhealth"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 )
@@ -15,8 +16,8 @@ type simReads struct {
 	slow      int64     // maximum duration of a read, in ns; 0 for the default
 	began     []int64   // start times of the reads in flight, oldest first
 	waiting   []simRead // queued reads
-	pool      shard.ReadPool
-	health    shard.DiskHealth
+	pool      diskhealth.ReadPool
+	health    diskhealth.Tracker
 }
 
 // simRead is a request whose user must be read from a file, with the deadline for starting the read.
@@ -36,7 +37,7 @@ func (r *simReads) oldest() int64 {
 // forNewProcess returns the read state for a new process. Injected faults carry over.
 func (r *simReads) forNewProcess(now int64) simReads {
 	return simReads{hungUntil: r.hungUntil, failUntil: r.failUntil, slow: r.slow,
-		health: shard.DiskHealth{SlowAfter: 70 * ms, LookedAt: now}}
+		health: diskhealth.Tracker{SlowAfter: 70 * ms, LookedAt: now}}
 }
 
 // checkReads checks read latency and reports changes to the lease sessions.
@@ -44,7 +45,7 @@ func (w *simWorld) checkReads(n *simNode) {
 	w.nextRead(n)
 	d := &n.disk.reads
 	lastState := d.health.State
-	if d.health = shard.JudgeDisk(d.health, d.oldest(), w.now); d.health.State == lastState {
+	if d.health = diskhealth.Judge(d.health, d.oldest(), w.now); d.health.State == lastState {
 		return
 	}
 	w.tracef("node %d: file read state is now %d (0 healthy, 1 distrusted, 2 slow)", n.number, d.health.State)
@@ -68,7 +69,7 @@ const maxConcurrentReads = 2
 func (w *simWorld) readUser(n *simNode, fx *replica.Effect) {
 	e, d := *fx.Asked, &n.disk.reads
 	e.Began, e.Seen, e.Unread = e.Now, fx.LSN, false
-	within := int64(shard.ReadWithin)
+	within := int64(diskhealth.ReadWithin)
 	switch e.Kind {
 	case replica.WriteAsked:
 		within = e.Deadline - e.Now
@@ -78,7 +79,7 @@ func (w *simWorld) readUser(n *simNode, fx *replica.Effect) {
 	one := simRead{&e, w.now + within}
 	d.pool.Places, d.pool.Busy = maxConcurrentReads, len(d.began)
 	d.pool.Waiting, d.pool.Oldest = len(d.waiting), d.oldest()
-	if !shard.AdmitRead(d.pool, one.until, w.now) {
+	if !diskhealth.AdmitRead(d.pool, one.until, w.now) {
 		one.until = 0
 	}
 	w.counters["read: from a file"]++
@@ -121,7 +122,7 @@ func (w *simWorld) readFile(n *simNode, e *replica.Event) {
 		}
 		at := slices.Index(d.began, began)
 		d.began = slices.Delete(d.began, at, at+1)
-		d.pool = shard.NoteRead(d.pool, w.now-began)
+		d.pool = diskhealth.NoteRead(d.pool, w.now-began)
 		switch {
 		case w.now < d.failUntil:
 			w.counters["read: failed"]++

@@ -4,7 +4,8 @@ import (
 	"maps"
 	"math/rand/v2"
 
-	"tandem/shard"
+	"tandem/shard/space"
+	"tandem/shard/walcheck"
 )
 
 // checkReplay checks that a restart recovers every logged write after RocksDB has lost its memtables. Each shard is
@@ -16,14 +17,14 @@ func (w *simWorld) checkReplay(n *simNode) {
 		return
 	}
 	rng := rand.New(rand.NewPCG(^w.seed, uint64(n.process)<<8|uint64(n.number)))
-	flushed, segments := l.number-rng.Uint64N(uint64(len(l.log))+1), []shard.LogSegment{}
+	flushed, segments := l.number-rng.Uint64N(uint64(len(l.log))+1), []space.LogSegment{}
 	for _, b := range l.log {
 		if rng.IntN(4) == 0 {
-			segments = append(segments, shard.LogSegment{Last: b.head.Number, Bytes: 1})
+			segments = append(segments, space.LogSegment{Last: b.head.Number, Bytes: 1})
 		}
 	}
 	pruned := uint64(0)
-	if k := shard.PruneLog(segments, flushed, shard.KeepLogFor, rng.IntN(2) == 0, rng.Int64N(4)); k > 0 {
+	if k := space.PruneLog(segments, flushed, space.KeepLogFor, rng.IntN(2) == 0, rng.Int64N(4)); k > 0 {
 		pruned = segments[k-1].Last
 	}
 	given, found := copyShards(l.shards), copyShards(l.shards)
@@ -40,7 +41,7 @@ func (w *simWorld) checkReplay(n *simNode) {
 		applied := flushed + rng.Uint64N(l.number-flushed+1) // RocksDB may have flushed this shard further on its own
 		take(given[s], func(uint64) bool { return true })
 		take(found[s], func(sequence uint64) bool { return sequence <= applied })
-		take(found[s], func(sequence uint64) bool { return sequence > pruned && shard.Replays(applied, sequence) })
+		take(found[s], func(sequence uint64) bool { return sequence > pruned && walcheck.Replays(applied, sequence) })
 		if found[s].last != given[s].last || !maps.Equal(found[s].records, given[s].records) {
 			w.fail("node %d: shard %d is missing writes after WAL replay: RocksDB had batches up to %d, the WAL was pruned up to %d",
 				n.number, s, applied, pruned)

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"tandem/node/wal"
-	"tandem/shard"
 	"tandem/shard/pipeline"
+	"tandem/shard/walcheck"
 )
 
 const (
@@ -18,7 +18,7 @@ const (
 
 // tailWrite is one of the last writes to a WAL before a crash.
 type tailWrite struct {
-	head                shard.BatchHead
+	head                walcheck.BatchHead
 	from, to            int // its bytes in the segment
 	exclusive, finished bool
 }
@@ -41,7 +41,7 @@ func (t *walTail) write(rng *rand.Rand, write tailWrite, ahead int) {
 func anyBatch(rng *rand.Rand) []byte { return make([]byte, 1+rng.IntN(maxBatchBytes)) }
 
 // overlap starts writes after the batch last, and finishes some of them in any order.
-func (t *walTail) overlap(rng *rand.Rand, last shard.BatchHead) {
+func (t *walTail) overlap(rng *rand.Rand, last walcheck.BatchHead) {
 	var state pipeline.State
 	for range 1 + rng.IntN(10) {
 		exclusive := rng.IntN(4) == 0
@@ -77,7 +77,7 @@ func (w *simWorld) tear(n *simNode) {
 		t.write(rng, tailWrite{head: b.head, finished: true}, 0)
 		start = b.head.Start
 	}
-	t.overlap(rng, shard.BatchHead{Start: start, Number: l.number})
+	t.overlap(rng, walcheck.BatchHead{Start: start, Number: l.number})
 
 	for _, write := range t.writes {
 		missing := write.from + rng.IntN((write.to-write.from)/wal.BlockSize)*wal.BlockSize
@@ -102,16 +102,16 @@ func (w *simWorld) tear(n *simNode) {
 }
 
 // recoverTail returns the indexes of the writes that recovery replays, and that of the last of which it sees a block.
-func (w *simWorld) recoverTail(n *simNode, t *walTail) (replayed []int, last int, verdict shard.LogVerdict) {
+func (w *simWorld) recoverTail(n *simNode, t *walTail) (replayed []int, last int, verdict walcheck.Verdict) {
 	first := t.writes[0].head.Number
 	note := wal.Note{LogID: t.logID, Flushed: first - 1, Void: tornSegment - 1, Begun: tornSegment}
 	found := wal.End(wal.Add(wal.Begin(note), wal.Read(t.logID, tornSegment, t.segment)), wal.Tables{})
 
-	kinds := map[wal.PieceKind]shard.LogPieceKind{wal.Whole: shard.WholeBatch, wal.Begun: shard.BegunBatch,
-		wal.Bad: shard.BadPlace, wal.Cut: shard.CutPlace}
-	var pieces []shard.LogPiece
+	kinds := map[wal.PieceKind]walcheck.PieceKind{wal.Whole: walcheck.WholeBatch, wal.Begun: walcheck.BegunBatch,
+		wal.Bad: walcheck.BadPlace, wal.Cut: walcheck.CutPlace}
+	var pieces []walcheck.Piece
 	for _, p := range found.Pieces {
-		piece := shard.LogPiece{Kind: kinds[p.Kind]}
+		piece := walcheck.Piece{Kind: kinds[p.Kind]}
 		if p.Kind == wal.Whole {
 			i := int(p.Sequence - first)
 			if i >= len(t.writes) || !t.writes[i].finished {
@@ -123,9 +123,9 @@ func (w *simWorld) recoverTail(n *simNode, t *walTail) (replayed []int, last int
 		}
 		pieces = append(pieces, piece)
 	}
-	known := shard.LogKnown{Synced: n.disk.writeAhead.synced, SameBoot: n.lost < n.process, Broken: found.Damage != ""}
+	known := walcheck.Known{Synced: n.disk.writeAhead.synced, SameBoot: n.lost < n.process, Broken: found.Damage != ""}
 
-	return replayed, int(found.Last - first), shard.JudgeLog(pieces, w.heldBy(n), known)
+	return replayed, int(found.Last - first), walcheck.Judge(pieces, w.heldBy(n), known)
 }
 
 // checkEnd checks that recovery finds the acknowledged batches, followed by nothing but a torn tail.
@@ -135,7 +135,7 @@ func (w *simWorld) checkEnd(n *simNode, t *walTail) {
 		w.fail("node %d: %d batches were acknowledged before a crash, but recovery found %v; want those, and no shard missing writes: %+v",
 			n.number, t.stored, replayed, verdict)
 	}
-	if verdict.End == shard.TornEnd {
+	if verdict.End == walcheck.TornEnd {
 		w.counters["crash: a torn write at the end of the WAL"]++
 	}
 
@@ -157,7 +157,7 @@ func (w *simWorld) checkDamagedEnd(n *simNode, t *walTail, damaged int, erase bo
 	replayed, last, verdict := w.recoverTail(n, t)
 
 	for i, write := range t.writes[:t.stored] {
-		unnoticed := !slices.Contains(replayed, i) && verdict.End != shard.DamagedEnd
+		unnoticed := !slices.Contains(replayed, i) && verdict.End != walcheck.DamagedEnd
 		final := i == damaged && last <= i
 		if unnoticed && ((write.exclusive && !final) || (!erase && !verdict.Doubtful)) {
 			w.fail("node %d: the loss of the acknowledged batch %d passed as a torn tail", n.number, write.head.Number)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/shard/readiness"
 )
 
 // Status is the response to STATUS: what a node says about itself.
@@ -15,7 +16,7 @@ import (
 type Status struct {
 	Backs           int               `json:"backs"` // number of backup replicas
 	Build           string            `json:"build"`
-	Cause           *shard.Cause      `json:"cause,omitzero"` // what keeps the node out of its cluster, or ""
+	Cause           *readiness.Cause  `json:"cause,omitzero"` // what keeps the node out of its cluster, or ""
 	Checks          []CheckResult     `json:"checks"`
 	ClockStood      *Standstill       `json:"clockStood,omitzero"` // started, and only after a standstill
 	Cluster         string            `json:"cluster"`

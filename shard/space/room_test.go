@@ -1,8 +1,10 @@
-package shard
+package space
 
 import (
 	"math"
 	"testing"
+
+	"tandem/shard/internal/base"
 )
 
 func TestRoom(t *testing.T) {
@@ -36,9 +38,9 @@ func TestYieldLog(t *testing.T) {
 	}{
 		"there is room":            {3, KeepLogFor, -1, 0},
 		"no more than is needed":   {3, KeepLogFor, 5, 2},
-		"everything":               {3, RememberFor + 1, 100, 3},
+		"everything":               {3, base.RememberFor + 1, 100, 3},
 		"unflushed writes stay":    {1, KeepLogFor, 100, 1},
-		"current request ids stay": {3, RememberFor, 100, 2},
+		"current request ids stay": {3, base.RememberFor, 100, 2},
 	} {
 		if n, freed := YieldLog(segments, c.flushed, c.now, c.bytes); n != c.want || freed != int64(4*n) {
 			t.Errorf("%s: got %d segments of %d bytes, want %d", name, n, freed, c.want)
@@ -69,7 +71,7 @@ func TestStagingNeeds(t *testing.T) {
 func TestEventsAreNeitherGarbageNorFreeToCompact(t *testing.T) {
 	// The shard consists mostly of events. Many of its users were deleted, and a few events were just trimmed.
 	g := Garbage{Users: 100_000, Deletes: 10_000, Bytes: 200 << 20, Refilled: true}
-	space := EventSpace{Files: 100 << 20, Live: 94 << 20, Trimmed: 1 << 20}
+	space := EventSizes{Files: 100 << 20, Live: 94 << 20, Trimmed: 1 << 20}
 
 	g = WithoutEvents(g, space)
 	if _, due := ReclaimSampled(g, Sample{Users: 1000, Bytes: 100_000}, 24); due || g.Refilled {
@@ -93,6 +95,23 @@ func TestAnEmptyNodeInheritsWhatDeletesLeast(t *testing.T) {
 	} {
 		if got := LongestRetention(c.others); got != c.want {
 			t.Errorf("%+v: got %+v, want %+v", c.others, got, c.want)
+		}
+	}
+}
+
+func TestRepairsHoldTheWAL(t *testing.T) {
+	segments := []LogSegment{{Last: 10, Closed: 100}, {Last: 20, Closed: 200}, {Last: 30, Closed: 300}}
+
+	for name, c := range map[string]struct {
+		hold LogHold
+		want int
+	}{
+		"a catch-up":           {LogHold{After: 15, Since: math.MaxInt64, Until: 1001}, 1},
+		"a snapshot":           {LogHold{After: math.MaxUint64, Since: 250, Until: 1001}, 2},
+		"a repair that stalls": {LogHold{Until: 1000}, 3},
+	} {
+		if got := Unheld(segments, []LogHold{{}, c.hold}, 1000); got != c.want {
+			t.Errorf("%s: got %d deletable segments, want %d", name, got, c.want)
 		}
 	}
 }

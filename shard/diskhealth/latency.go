@@ -1,45 +1,47 @@
-package shard
+package diskhealth
 
-// DiskState is a node's assessment of its disk (rule R12).
-type DiskState uint8
+import "tandem/shard/internal/base"
+
+// State is a node's assessment of its disk (rule R12).
+type State uint8
 
 // The states of a disk.
 const (
-	DiskHealthy    DiskState = iota
-	DiskDistrusted           // the disk was slow less than DiskHealth.TrustAfter ago
-	DiskSlow                 // the operation in flight is taking too long, or the disk is full
-	DiskStalled              // a write is taking long, but no neighbour's disk is known to be faster (rule R29)
+	Healthy    State = iota
+	Distrusted       // the disk was slow less than Tracker.TrustAfter ago
+	Slow             // the operation in flight is taking too long, or the disk is full
+	Stalled          // a write is taking long, but no neighbour's disk is known to be faster (rule R29)
 )
 
-// DiskHealth tracks the latency of a disk's writes or reads (rules R12, R26). Times are in ns on the node's clock.
-type DiskHealth struct {
+// Tracker tracks the latency of a disk's writes or reads (rules R12, R26). Times are in ns on the node's clock.
+type Tracker struct {
 	SlowAfter  int64 // the disk counts as slow if an operation takes longer than this duration
 	LookedAt   int64 // when the disk's latency was last checked
 	Write      int64 // when the operation in flight began; 0 if there is none
 	Waited     int64 // how long the operation in flight has taken, not counting pauses of this process
 	SlowAt     int64 // when an operation was last slow; 0 if never
-	TrustAfter int64 // how long after SlowAt the disk stays in the state DiskDistrusted
-	State      DiskState
+	TrustAfter int64 // how long after SlowAt the disk stays in the state Distrusted
+	State      State
 }
 
 // Intervals of the disk check, in ns.
 const (
-	// DiskLookEvery is the time between two checks.
-	DiskLookEvery = 5 * millisecond
+	// LookEvery is the time between two checks.
+	LookEvery = 5 * base.Millisecond
 
 	// maxCheckGap is the max time that one check adds to an operation's duration. A longer gap between two checks means
 	// that this process was paused, which is not the disk's fault.
-	maxCheckGap = 3 * DiskLookEvery
+	maxCheckGap = 3 * LookEvery
 
 	// A disk that was slow once counts as healthy again after minTrustAfter. That delay doubles whenever the disk is
 	// slow again, up to maxTrustAfter. It returns to minTrustAfter once no operation has been slow for forgetSlowAfter.
-	minTrustAfter   = 60 * millisecond
+	minTrustAfter   = 60 * base.Millisecond
 	maxTrustAfter   = 16 * minTrustAfter
-	forgetSlowAfter = 5 * second
+	forgetSlowAfter = 5 * base.Second
 )
 
 // timeOperation updates how long the operation in flight has taken. began is when it started, or 0 if there is none.
-func timeOperation(p DiskHealth, began, now int64) DiskHealth {
+func timeOperation(p Tracker, began, now int64) Tracker {
 	elapsed := min(now-p.LookedAt, maxCheckGap)
 	p.LookedAt = now
 
@@ -55,13 +57,13 @@ func timeOperation(p DiskHealth, began, now int64) DiskHealth {
 	return p
 }
 
-// JudgeDisk updates a disk's state by a timeout alone, without comparing it with the neighbours' disks. A node uses it
+// Judge updates a disk's state by a timeout alone, without comparing it with the neighbours' disks. A node uses it
 // for reads. began is when the operation in flight started, or 0 if there is none.
-func JudgeDisk(p DiskHealth, began, now int64) DiskHealth {
+func Judge(p Tracker, began, now int64) Tracker {
 	p = timeOperation(p, began, now)
 
 	slow := began > 0 && p.Waited > p.SlowAfter
-	if slow && p.State == DiskHealthy {
+	if slow && p.State == Healthy {
 		if p.SlowAt == 0 || now-p.SlowAt > forgetSlowAfter {
 			p.TrustAfter = minTrustAfter
 		} else {
@@ -71,20 +73,20 @@ func JudgeDisk(p DiskHealth, began, now int64) DiskHealth {
 
 	switch {
 	case slow:
-		p.State = DiskSlow
+		p.State = Slow
 		p.SlowAt = now
 	case p.SlowAt > 0 && now-p.SlowAt < p.TrustAfter:
-		p.State = DiskDistrusted
+		p.State = Distrusted
 	default:
-		p.State = DiskHealthy
+		p.State = Healthy
 	}
 
 	return p
 }
 
-// DiskTurn is one iteration of a loop that writes files, between two waits for work (rule R12). Times are in ns on the
+// Turn is one iteration of a loop that writes files, between two waits for work (rule R12). Times are in ns on the
 // node's clock. The zero value means that the loop is idle.
-type DiskTurn struct {
+type Turn struct {
 	Began    int64
 	Blocking int64 // when a request began to wait for this iteration to end; 0 if none is waiting
 }
@@ -92,7 +94,7 @@ type DiskTurn struct {
 // WatchTurn records when a loop iteration (turn) begins to block a request. queued means that a request is waiting in
 // the loop's queue. Only the time from then on counts towards a slow disk: background work that delays no request is no
 // reason for a takeover, however long it takes.
-func WatchTurn(turn DiskTurn, queued bool, now int64) DiskTurn {
+func WatchTurn(turn Turn, queued bool, now int64) Turn {
 	if turn.Began > 0 && turn.Blocking == 0 && queued {
 		turn.Blocking = now
 	}
@@ -102,7 +104,7 @@ func WatchTurn(turn DiskTurn, queued bool, now int64) DiskTurn {
 
 // BlockingSince returns the earliest time at which one of the loop iterations in turns began to block a request, or 0
 // if none is blocking. The result is the start time to pass to JudgeWrites.
-func BlockingSince(turns []DiskTurn) int64 {
+func BlockingSince(turns []Turn) int64 {
 	since := int64(0)
 	for _, turn := range turns {
 		if turn.Blocking > 0 && (since == 0 || turn.Blocking < since) {
@@ -115,15 +117,15 @@ func BlockingSince(turns []DiskTurn) int64 {
 
 // Intervals of the write latency check, in ns.
 const (
-	comparisonTakes = 50 * millisecond  // a stall is reported this long before SlowAfter, to compare disks
-	outrunFor       = 50 * millisecond  // how long a neighbour's report that its disk is faster stays valid
-	nextWriteWithin = 2 * DiskLookEvery // max gap after a slow write for the next to count as queued behind it
+	comparisonTakes = 50 * base.Millisecond // a stall is reported this long before SlowAfter, to compare disks
+	outrunFor       = 50 * base.Millisecond // how long a neighbour's report that its disk is faster stays valid
+	nextWriteWithin = 2 * LookEvery         // max gap after a slow write for the next to count as queued behind it
 )
 
-// JudgeWrites assesses a disk by its writes. Unlike in JudgeDisk, the disk counts as slow only while a neighbour's disk
+// JudgeWrites assesses a disk by its writes. Unlike in Judge, the disk counts as slow only while a neighbour's disk
 // is faster (rule R29). write is when the oldest write in flight began, or 0 if there is none. outrunAt is when a
 // neighbour last reported that its disk is faster, or 0 if none has.
-func JudgeWrites(p DiskHealth, write, outrunAt, now int64) DiskHealth {
+func JudgeWrites(p Tracker, write, outrunAt, now int64) Tracker {
 	if p.Write > 0 && p.Write < write && write < p.LookedAt { // this write was in flight beside the previous one
 		p.Waited = max(0, p.Waited-(write-p.Write))
 		p.Write = write
@@ -140,55 +142,16 @@ func JudgeWrites(p DiskHealth, write, outrunAt, now int64) DiskHealth {
 	// slow until the write for those requests is done too.
 	next := p.SlowAt + nextWriteWithin
 	awaitsNext := now < next || (write > 0 && write < next)
-	unproven := outrun && p.State == DiskSlow && awaitsNext
+	unproven := outrun && p.State == Slow && awaitsNext
 
 	switch {
 	case slow, unproven:
-		p.State = DiskSlow
+		p.State = Slow
 	case write > 0 && p.Waited > max(p.SlowAfter-comparisonTakes, p.SlowAfter/4):
-		p.State = DiskStalled
+		p.State = Stalled
 	default:
-		p.State = DiskHealthy
+		p.State = Healthy
 	}
-
-	return p
-}
-
-// ReadPool is the state of a node's bounded pool of file reads (rule R26). Times are in ns on the node's clock.
-type ReadPool struct {
-	Places  int   // max concurrent reads
-	Busy    int   // reads in flight
-	Waiting int   // reads in the queue
-	Oldest  int64 // when the oldest read in flight began; 0 if there is none
-	Takes   int64 // moving average of the duration of a read
-}
-
-const (
-	// ReadWithin is the max time in ns that a get may wait for its disk read to begin. It is a little shorter than the
-	// gateway's timeout for one attempt.
-	ReadWithin = 45 * millisecond
-
-	readAverageOver = 8 // the latest read has a weight of 1/readAverageOver in ReadPool.Takes
-	maxQueuedReads  = 1 << 12
-)
-
-// AdmitRead reports whether to accept a read that must begin by the time until. A read that is unlikely to begin in
-// time is better rejected immediately. If reads hang, the estimate assumes that each will take as long as the oldest
-// one has taken so far.
-func AdmitRead(p ReadPool, until, now int64) bool {
-	takes := p.Takes
-	if p.Oldest > 0 {
-		takes = max(takes, now-p.Oldest)
-	}
-
-	ahead := int64(p.Busy + p.Waiting + 1 - p.Places) // reads that must finish before the new one can begin
-
-	return ahead <= 0 || p.Waiting < maxQueuedReads && takes*ahead/int64(p.Places) <= until-now
-}
-
-// NoteRead records the duration of a completed read, in ns.
-func NoteRead(p ReadPool, took int64) ReadPool {
-	p.Takes += (took - p.Takes) / readAverageOver
 
 	return p
 }

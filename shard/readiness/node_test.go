@@ -1,8 +1,10 @@
-package shard
+package readiness
 
 import (
 	"strings"
 	"testing"
+
+	"tandem/shard/internal/base"
 )
 
 // copiesOf returns a corrupt replica for each shard, with db-1 as the peer.
@@ -39,14 +41,14 @@ func TestNodeChecks(t *testing.T) {
 		{"rebuilt by the leader", func(p *NodeStatus) { p.Damaged = copiesOf(DamagedCopy{For: 1 << 60}, 3) }, "copies", "",
 			true},
 		{"taken over by the backup", func(p *NodeStatus) {
-			p.Damaged = copiesOf(DamagedCopy{Leads: true, InSync: true, PeerUp: true, For: StuckFor}, 3)
+			p.Damaged = copiesOf(DamagedCopy{Leads: true, InSync: true, PeerUp: true, For: base.StuckFor}, 3)
 		}, "copies", "", true},
 		{"the peer is down", func(p *NodeStatus) { p.Damaged = copiesOf(DamagedCopy{Leads: true, InSync: true}, 3) },
 			"copies", "[3] are corrupt on this node, and db-1, which", true},
 		{"the leader is down", func(p *NodeStatus) { p.Damaged = copiesOf(DamagedCopy{InSync: true}, 3) }, "copies",
 			"cannot be reached", true},
 		{"corrupt on both nodes", func(p *NodeStatus) {
-			p.Damaged = copiesOf(DamagedCopy{InSync: true, PeerUp: true, For: StuckFor + 1}, 3)
+			p.Damaged = copiesOf(DamagedCopy{InSync: true, PeerUp: true, For: base.StuckFor + 1}, 3)
 		}, "copies", "db-1 does not serve them either", true},
 		{"a leader with a witness", func(p *NodeStatus) {
 			p.Damaged = copiesOf(DamagedCopy{Leads: true, Witnessed: true, PeerUp: true, For: 1 << 60}, 3)
@@ -76,67 +78,6 @@ func TestNodeChecks(t *testing.T) {
 				c.reason == "" {
 				t.Errorf("%s: got check %+v, want reason %q", c.name, check, c.reason)
 			}
-		}
-	}
-}
-
-func TestGatewayChecks(t *testing.T) {
-	names := []string{"db-0", "db-1"}
-	p := GatewayStatus{Up: []bool{true, true}, Refused: []string{"", ""}, Lacks: []string{"", ""}}
-	if checks := GatewayChecks(p, names, 0); !Ready(checks) {
-		t.Errorf("healthy cluster: got %+v, want ready", checks)
-	}
-	p.Lacks[1], p.Refused[0] = "disk: no space left", "its ring has another order"
-	checks := GatewayChecks(p, names, 0)
-	if text := checks[2].Reason + checks[3].Reason; !Ready(checks) || !strings.Contains(text, "db-0: its ring") ||
-		!strings.Contains(text, "db-1: disk: no space") {
-		t.Errorf("with warnings only: got %+v, want ready with both warnings", checks)
-	}
-	away := GatewayStatus{Up: []bool{true, false}, Refused: []string{"", ""}, Lacks: []string{"", ""}}
-	if checks = GatewayChecks(away, names, 0); !Ready(checks) || checks[3].Reason != "db-1 cannot be reached" {
-		t.Errorf("unreachable node: got %+v, want ready with a warning", checks)
-	}
-	if checks = GatewayChecks(p, names, 4); Ready(checks) {
-		t.Errorf("4 shards without a leader: got %+v, want not ready", checks)
-	}
-	p.Unknown = "no node has responded"
-	if checks = GatewayChecks(p, names, 0); Ready(checks) {
-		t.Errorf("unknown cluster: got %+v, want not ready", checks)
-	}
-	if n := UnderReplicated([]View{{Leader: 1}, {Leader: 1, InSync: true}, {Leader: 0}}, 1); n != 1 {
-		t.Errorf("got %d shards without a backup in sync, want 1", n)
-	}
-	if n := Leaderless([]View{{Leader: 0}, {Leader: 1}, {Leader: 1}}, []bool{true, false}); n != 2 {
-		t.Errorf("got %d shards without a leader, want 2", n)
-	}
-}
-
-func TestGatewayUseful(t *testing.T) {
-	const servesNone = "views: no Raft leader; shards: it serves none of its 16 shards"
-
-	for name, c := range map[string]struct {
-		up         bool // whether db-1 is up; db-0 is always down
-		lacks      string
-		unknown    string
-		leaderless int
-		more       []Check
-		want       bool
-	}{
-		"every leader is reachable":    {up: true, want: true},
-		"some shards are served":       {up: true, leaderless: 5, want: true},
-		"the node only has a warning":  {up: true, leaderless: 5, lacks: "copies: the shards [1] are damaged", want: true},
-		"the last node serves nothing": {up: true, leaderless: 16, lacks: servesNone},
-		"the last node is starting":    {up: true, leaderless: 16, lacks: "data: it waits"},
-		"no node is reachable":         {leaderless: 24},
-		"the cluster is unknown":       {up: true, leaderless: 5, unknown: "no node has told"},
-		"another check fails":          {up: true, leaderless: 5, more: []Check{{"keys", "none"}}},
-	} {
-		p := GatewayStatus{Unknown: c.unknown, Up: []bool{false, c.up}, Refused: []string{"", ""},
-			Lacks: []string{"", c.lacks}}
-		checks := append(GatewayChecks(p, []string{"db-0", "db-1"}, c.leaderless), c.more...)
-
-		if got := GatewayUseful(p, checks); got != c.want {
-			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
 	}
 }

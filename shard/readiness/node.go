@@ -1,4 +1,4 @@
-package shard
+package readiness
 
 import (
 	"cmp"
@@ -6,13 +6,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-)
 
-// Check is one readiness check of a process. Reason says why it fails, and is "" if it passes.
-type Check struct {
-	Name   string `json:"name"`
-	Reason string `json:"reason,omitempty"`
-}
+	"tandem/shard/internal/base"
+)
 
 // NodeCheckNames lists the checks of a node, in order. The table never changes.
 var NodeCheckNames = [...]string{"data", "views", "disk", "shards", "copies", "peers"}
@@ -127,7 +123,7 @@ func describeUnrepairable(copies []DamagedCopy) (reasons []string) {
 			onlyCopy = append(onlyCopy, c.Shard)
 		case (c.InSync || c.Leads) && !c.PeerUp:
 			peerDown[c.Peer] = append(peerDown[c.Peer], c.Shard)
-		case c.InSync && c.For > StuckFor:
+		case c.InSync && c.For > base.StuckFor:
 			peerStuck[c.Peer] = append(peerStuck[c.Peer], c.Shard)
 		}
 	}
@@ -199,127 +195,4 @@ func NodeChecks(p NodeStatus) []Check {
 	}
 
 	return checks
-}
-
-// GatewayStatus is the input of a gateway's readiness checks. The slices are indexed by node.
-type GatewayStatus struct {
-	Unknown string   // why the gateway does not know which cluster to serve; "" if it does
-	Up      []bool   // the node is connected
-	Refused []string // why the handshake with the node failed; "" if it did not
-	Lacks   []string // the node's failing checks, as it reports them
-}
-
-// Leaderless counts the shards whose leader cannot be reached.
-func Leaderless(views []View, up []bool) int {
-	n := 0
-	for _, v := range views {
-		if !up[v.Leader] {
-			n++
-		}
-	}
-
-	return n
-}
-
-// GatewayChecks runs a gateway's health checks. To pass, the gateway must know its cluster and be able to reach the
-// leader of every shard; GatewayUseful is more lenient. Failed handshakes and the nodes' own failing checks are
-// reported under the nodes' names.
-func GatewayChecks(p GatewayStatus, names []string, leaderless int) []Check {
-	shards := ""
-	if leaderless > 0 {
-		shards = fmt.Sprintf("the leader of %d shards cannot be reached", leaderless)
-	}
-
-	var rejected, failing []string
-	for i, name := range names {
-		if p.Refused[i] != "" {
-			rejected = append(rejected, name+": "+p.Refused[i])
-		}
-
-		switch {
-		case p.Lacks[i] != "":
-			failing = append(failing, name+": "+p.Lacks[i])
-		case !p.Up[i] && p.Refused[i] == "":
-			failing = append(failing, name+" cannot be reached")
-		}
-	}
-
-	return []Check{
-		{Name: "cluster", Reason: p.Unknown},
-		{Name: "shards", Reason: shards},
-		{Name: "peers", Reason: strings.Join(rejected, "; ")},
-		{Name: "nodes", Reason: strings.Join(failing, "; ")},
-	}
-}
-
-// AwaitsOperator reports whether a node needs an operator's decision, because it has corrupt replicas that cannot be
-// rebuilt or backups that cannot take over.
-func AwaitsOperator(checks []Check) bool {
-	return slices.ContainsFunc(checks, func(c Check) bool { return c.Name == "copies" && c.Reason != "" })
-}
-
-// UnderReplicated counts the shards that a node leads without a backup in sync. Their latest writes exist only on that
-// node, and on their witness if they have one.
-func UnderReplicated(views []View, node int) int {
-	n := 0
-	for _, v := range views {
-		if v.Leader == node && !v.InSync {
-			n++
-		}
-	}
-
-	return n
-}
-
-// Ready reports whether all required checks pass. The checks "peers", "copies" and "nodes" are only warnings: a
-// rejected peer, an unrepairable replica or another node's failing check does not stop this process from serving other
-// shards.
-func Ready(checks []Check) bool {
-	for _, c := range checks {
-		warning := c.Name == "peers" || c.Name == "copies" || c.Name == "nodes"
-		if c.Reason != "" && !warning {
-			return false
-		}
-	}
-
-	return true
-}
-
-// GatewayUseful reports whether a load balancer should send requests to a gateway with these checks. Unlike Ready, it
-// tolerates unreachable leaders as long as a connected node serves some shard. A failed node affects all gateways
-// alike, so with Ready the load balancer would drop all of them, and the loss of a few shards would become a total
-// outage.
-func GatewayUseful(p GatewayStatus, checks []Check) bool {
-	if Ready(checks) {
-		return true
-	}
-
-	others := slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Name == "shards" })
-	if !Ready(others) {
-		return false
-	}
-
-	for node, up := range p.Up {
-		if up && !FailsCheck(p.Lacks[node], "data") && !FailsCheck(p.Lacks[node], "shards") {
-			return true
-		}
-	}
-
-	return false
-}
-
-// Serving reports for each node whether it is connected and, by its own health checks, serves at least one shard.
-func Serving(p GatewayStatus) []bool {
-	serving := make([]bool, len(p.Up))
-	for node, up := range p.Up {
-		serving[node] = up && !FailsCheck(p.Lacks[node], "data") && !FailsCheck(p.Lacks[node], "shards")
-	}
-
-	return serving
-}
-
-// FailsCheck reports whether the named check occurs in lacks, a node's list of its failing checks in the form "name:
-// reason; name: reason".
-func FailsCheck(lacks, check string) bool {
-	return strings.HasPrefix(lacks, check+": ") || strings.Contains(lacks, "; "+check+": ")
 }

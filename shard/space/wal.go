@@ -1,13 +1,17 @@
-package shard
+package space
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"tandem/shard/internal/base"
+)
 
 // WAL retention, and when RocksDB is flushed.
 const (
-	KeepLogFor    = 2 * RememberFor // ns to keep a closed segment, since start-up reads its request ids
-	FlushBytes    = 32 << 20        // unflushed bytes of the WAL that trigger a flush of a small store
-	MaxFlushBytes = 128 << 20       // the threshold for a large store; it bounds the replay after a crash
-	FlushIdle     = 5 * second      // ns without a write that trigger a flush
+	KeepLogFor    = 2 * base.RememberFor // ns to keep a closed segment, since start-up reads its request ids
+	FlushBytes    = 32 << 20             // unflushed bytes of the WAL that trigger a flush of a small store
+	MaxFlushBytes = 128 << 20            // the threshold for a large store; it bounds the replay after a crash
+	FlushIdle     = 5 * base.Second      // ns without a write that trigger a flush
 )
 
 // The sizes of WAL segments. Only a single larger batch gets more than MaxSegmentBytes.
@@ -19,8 +23,8 @@ const (
 	// must be too rare to show in the 99th percentile. The smallest segment holds 14 writes, and this one 254.
 	lightSegmentBytes = 1 << 20
 
-	segmentSpan   = 2 * second // ns of writes that a segment should hold; starting one costs three syncs
-	segmentGrowth = 4          // a few quick writes must not get the largest segments
+	segmentSpan   = 2 * base.Second // ns of writes that a segment should hold; starting one costs three syncs
+	segmentGrowth = 4               // a few quick writes must not get the largest segments
 )
 
 // NextSegmentBytes returns the size of the segment that follows one of current bytes, if the WAL has just filled the
@@ -32,7 +36,7 @@ func NextSegmentBytes(current, filled, took int64) int64 {
 }
 
 // LeastSegmentBytes returns the least size of the segment that follows a full one, idle ns after a user's last write.
-// Only those writes have an allowance in SpaceLimit, so Raft's alone must not enlarge the WAL of a cluster at rest.
+// Only those writes have an allowance in Limit, so Raft's alone must not enlarge the WAL of a cluster at rest.
 func LeastSegmentBytes(idle int64) int64 {
 	if idle >= KeepLogFor {
 		return MinSegmentBytes
@@ -45,7 +49,7 @@ func LeastSegmentBytes(idle int64) int64 {
 // if LogIsOversized. Only a new segment's header lets the WAL be pruned up to a flush.
 func EndsSegmentEarly(age int64, flushedSince bool) bool { return flushedSince && age >= FlushIdle }
 
-// LogIsOversized reports whether the WAL must shrink to stay within SpaceLimit, because writes have stopped or slowed
+// LogIsOversized reports whether the WAL must shrink to stay within Limit, because writes have stopped or slowed
 // down. Steady writes never cause that, or they would keep waiting for new segments. idle is the time in ns since a
 // user's last write. overhead is the size of the current segment, the spare, and those that OverdueLog counts.
 func LogIsOversized(idle, overhead int64) bool {
@@ -64,7 +68,7 @@ func NeedsFlush(bytes, stored, idle int64) bool {
 // FlushFreesLog reports whether to flush under writes that are too light for NeedsFlush. age is that of the oldest
 // unflushed write, in ns. The flush comes in time for KeepLogFor, unless the WAL is negligible beside the store.
 func FlushFreesLog(bytes, stored, age int64) bool {
-	return bytes > stored/untidyShare && age >= KeepLogFor-FlushIdle
+	return bytes > stored/UntidyShare && age >= KeepLogFor-FlushIdle
 }
 
 // LogSegment is a closed segment of the WAL.

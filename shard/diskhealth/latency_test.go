@@ -1,20 +1,20 @@
-package shard
+package diskhealth
 
 import "testing"
 
 const ms = int64(1000 * 1000)
 
-// feel checks a disk every DiskLookEvery between from and to, while a write that began at write is in flight (0 for
+// feel checks a disk every LookEvery between from and to, while a write that began at write is in flight (0 for
 // none). It returns when the disk became unhealthy and healthy, or -1 if it did not.
-func feel(p DiskHealth, write, from, to int64) (after DiskHealth, unhealthyAt, wellAt int64) {
+func feel(p Tracker, write, from, to int64) (after Tracker, unhealthyAt, wellAt int64) {
 	unhealthyAt, wellAt = -1, -1
-	for now := from; now <= to; now += DiskLookEvery {
-		was := p.State != DiskHealthy
-		p = JudgeDisk(p, write, now)
+	for now := from; now <= to; now += LookEvery {
+		was := p.State != Healthy
+		p = Judge(p, write, now)
 		switch {
-		case p.State != DiskHealthy && !was:
+		case p.State != Healthy && !was:
 			unhealthyAt = now
-		case p.State == DiskHealthy && was:
+		case p.State == Healthy && was:
 			wellAt = now
 		}
 	}
@@ -24,7 +24,7 @@ func feel(p DiskHealth, write, from, to int64) (after DiskHealth, unhealthyAt, w
 // A write that takes too long makes the disk unhealthy. It must then be fast for a while, and for longer after each
 // relapse.
 func TestRepeatedlySlowDiskIsDistrustedForLonger(t *testing.T) {
-	p, now := DiskHealth{SlowAfter: 80 * ms, LookedAt: 1000 * ms}, int64(1000*ms)
+	p, now := Tracker{SlowAfter: 80 * ms, LookedAt: 1000 * ms}, int64(1000*ms)
 	trust := int64(minTrustAfter)
 	for range 8 {
 		var unhealthyAt, wellAt int64
@@ -37,7 +37,7 @@ func TestRepeatedlySlowDiskIsDistrustedForLonger(t *testing.T) {
 			t.Fatalf("not unhealthy after 85 ms: %+v", p)
 		}
 		now += 150 * ms // the write is done
-		p, _, wellAt = feel(p, 0, now+DiskLookEvery, now+2*maxTrustAfter)
+		p, _, wellAt = feel(p, 0, now+LookEvery, now+2*maxTrustAfter)
 		if wellAt != now+trust {
 			t.Fatalf("healthy again after %d ms, want %d", (wellAt-now)/ms, trust/ms)
 		}
@@ -54,7 +54,7 @@ func TestRepeatedlySlowDiskIsDistrustedForLonger(t *testing.T) {
 
 // Neither back-to-back short writes nor a pause of the process during a write count as a slow write.
 func TestShortWritesAndPausesAreNotSlow(t *testing.T) {
-	p := DiskHealth{SlowAfter: 80 * ms, LookedAt: 1000 * ms}
+	p := Tracker{SlowAfter: 80 * ms, LookedAt: 1000 * ms}
 	now := int64(1000 * ms)
 	for range 10 {
 		p, _, _ = feel(p, now, now, now+70*ms)
@@ -64,21 +64,21 @@ func TestShortWritesAndPausesAreNotSlow(t *testing.T) {
 		t.Errorf("short writes: got %+v, want the disk never slow", p)
 	}
 	p, _, _ = feel(p, now, now, now+20*ms)
-	p = JudgeDisk(p, now, now+2000*ms)
-	p = JudgeDisk(p, now, now+2005*ms)
+	p = Judge(p, now, now+2000*ms)
+	p = Judge(p, now, now+2005*ms)
 	if p.SlowAt != 0 {
 		t.Errorf("pause of the process: got %+v, want the disk never slow", p)
 	}
 }
 
-// watchWrites checks a disk every DiskLookEvery, and returns its states as one character per 10 ms: healthy (.),
+// watchWrites checks a disk every LookEvery, and returns its states as one character per 10 ms: healthy (.),
 // stalled (s) or slow (S). writes has the start and end of each write, in ms. A neighbour's disk is faster from
 // outrunFrom to outrunTo.
 func watchWrites(writes [][2]int64, outrunFrom, outrunTo int64) string {
 	const start = 1000 * ms
-	health, outrunAt, states := DiskHealth{SlowAfter: 70 * ms, LookedAt: start}, int64(0), ""
+	health, outrunAt, states := Tracker{SlowAfter: 70 * ms, LookedAt: start}, int64(0), ""
 
-	for at := int64(0); at < 300; at += DiskLookEvery / ms {
+	for at := int64(0); at < 300; at += LookEvery / ms {
 		write := int64(0)
 		for _, w := range writes {
 			if w[0] <= at && at < w[1] {
@@ -91,7 +91,7 @@ func watchWrites(writes [][2]int64, outrunFrom, outrunTo int64) string {
 
 		health = JudgeWrites(health, write, outrunAt, start+at*ms)
 		if at%10 == 5 {
-			states += map[DiskState]string{DiskHealthy: ".", DiskStalled: "s", DiskSlow: "S"}[health.State]
+			states += map[State]string{Healthy: ".", Stalled: "s", Slow: "S"}[health.State]
 		}
 	}
 
@@ -117,35 +117,12 @@ func TestDiskIsSlowOnlyIfNeighbourIsFaster(t *testing.T) {
 	}
 }
 
-// A read is queued only if it is likely to begin in time. While reads hang, hardly any read is queued.
-func TestWhichReadsWait(t *testing.T) {
-	pool := ReadPool{Places: 32}
-	for range 100 {
-		pool = NoteRead(pool, 5*ms)
-	}
-	now := int64(1000 * ms)
-	for _, one := range []struct {
-		busy, waiting int
-		oldest        int64
-		admitted      bool
-	}{{0, 0, 0, true}, {31, 0, now - 900*ms, true}, {32, 0, now - 3*ms, true}, {32, 250, now - 3*ms, true},
-		{32, 320, now - 3*ms, false}, {32, 0, now - 900*ms, true}, {32, 2, now - 900*ms, false}} {
-		pool.Busy, pool.Waiting, pool.Oldest = one.busy, one.waiting, one.oldest
-		if AdmitRead(pool, now+ReadWithin, now) != one.admitted {
-			t.Errorf("%+v: got admitted %v, want %v", one, !one.admitted, one.admitted)
-		}
-	}
-	if pool.Busy, pool.Waiting = 32, 10; AdmitRead(pool, now-1, now) {
-		t.Error("a read past its deadline was queued")
-	}
-}
-
 // Each of four staggered writes is the oldest for only a quarter of its duration, but must be timed whole.
 func TestOverlappingWritesAreTimedFromTheirStart(t *testing.T) {
 	const milli, start = int64(1e6), int64(1e9)
-	health := DiskHealth{SlowAfter: 70 * milli, LookedAt: start}
+	health := Tracker{SlowAfter: 70 * milli, LookedAt: start}
 
-	for now, oldest := start, start; now < 2*start; now += DiskLookEvery {
+	for now, oldest := start, start; now < 2*start; now += LookEvery {
 		if now-oldest >= 100*milli {
 			oldest += 25 * milli
 		}

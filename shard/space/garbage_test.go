@@ -1,6 +1,10 @@
-package shard
+package space
 
-import "testing"
+import (
+	"testing"
+
+	"tandem/shard/internal/base"
+)
 
 const oneSecond = int64(1e9)
 
@@ -79,7 +83,7 @@ func TestNextReclaimByCounts(t *testing.T) {
 		"a handful":              {Garbage{Deletes: 15}, 24, KeepGarbage},
 		"below the floor":        {Garbage{Deletes: 499}, 24, SampleShard},
 		"at the floor":           {Garbage{Deletes: 500}, 24, CompactShard},
-		"many shards share it":   {Garbage{Deletes: 15}, MaxShards, CompactShard},
+		"many shards share it":   {Garbage{Deletes: 15}, base.MaxShards, CompactShard},
 		"a quarter of the users": {Garbage{Users: 4000, Deletes: 1000}, 24, CompactShard},
 		"less than a quarter":    {Garbage{Users: 4001, Deletes: 1000}, 24, SampleShard},
 		"refilled":               {Garbage{Users: 1 << 20, Refilled: true}, 24, CompactShard},

@@ -1,9 +1,13 @@
-package shard
+package walcheck
 
-import "slices"
+import (
+	"slices"
+
+	"tandem/shard/internal/base"
+)
 
 // RaftShard is the shard number that the WAL uses for writes to Raft's state. It is higher than that of any real shard.
-const RaftShard = MaxShards
+const RaftShard = base.MaxShards
 
 // CountedShards is the max number of shards whose PartCount a WAL batch's header includes although the batch does not
 // write to them.
@@ -23,44 +27,44 @@ type BatchHead struct {
 	Counts        []PartCount
 }
 
-// LogPieceKind classifies what recovery finds at one place in the WAL.
-type LogPieceKind uint8
+// PieceKind classifies what recovery finds at one place in the WAL.
+type PieceKind uint8
 
 // What recovery can find in the WAL.
 const (
-	WholeBatch  LogPieceKind = iota + 1 // an intact batch, which the store applies
-	PassedBatch                         // an intact batch that the store skips, because it follows unreadable bytes
-	BegunBatch                          // the start of a batch whose end cannot be read
-	BadPlace                            // bytes that fail their checksum
-	CutPlace                            // the data ends in the middle of a batch
+	WholeBatch  PieceKind = iota + 1 // an intact batch, which the store applies
+	PassedBatch                      // an intact batch that the store skips, because it follows unreadable bytes
+	BegunBatch                       // the start of a batch whose end cannot be read
+	BadPlace                         // bytes that fail their checksum
+	CutPlace                         // the data ends in the middle of a batch
 )
 
-// LogPiece is what recovery finds at one place in the WAL.
-type LogPiece struct {
-	Kind LogPieceKind
+// Piece is what recovery finds at one place in the WAL.
+type Piece struct {
+	Kind PieceKind
 	Head BatchHead // set for WholeBatch and PassedBatch
 }
 
-// LogKnown is what recovery knows about a WAL from sources other than the WAL itself.
-type LogKnown struct {
+// Known is what recovery knows about a WAL from sources other than the WAL itself.
+type Known struct {
 	Synced   BatchHead // header of the last batch known to be synced, without Counts; Number is 0 if unknown
 	SameBoot bool      // the machine has not rebooted since Synced was recorded
 	Broken   bool      // the WAL belongs to another store, or segments of it are missing or truncated
 }
 
-// LogEnd says how a WAL ends.
-type LogEnd uint8
+// End says how a WAL ends.
+type End uint8
 
 // The ways in which a WAL can end.
 const (
-	CleanEnd   LogEnd = iota // nothing follows the last batch
-	TornEnd                  // the last batch was still being written, so it was never acknowledged
-	DamagedEnd               // batches that were stored cannot be read
+	CleanEnd   End = iota // nothing follows the last batch
+	TornEnd               // the last batch was still being written, so it was never acknowledged
+	DamagedEnd            // batches that were stored cannot be read
 )
 
-// LogVerdict is the result of checking a WAL.
-type LogVerdict struct {
-	End     LogEnd
+// Verdict is the result of checking a WAL.
+type Verdict struct {
+	End     End
 	Missing []int // the shards that may have lost writes, in order; may include RaftShard
 
 	// Doubtful means that a TornEnd has bytes that fail their checksum. They may instead be an acknowledged batch that
@@ -68,14 +72,14 @@ type LogVerdict struct {
 	Doubtful bool
 }
 
-// JudgeLog distinguishes a torn tail from corruption. pieces describes the WAL in order, and held lists the shards of
+// Judge distinguishes a torn tail from corruption. pieces describes the WAL in order, and held lists the shards of
 // which the store has replicas.
 //
 // The writes that a crash interrupted must be given as one incomplete batch. Bytes that fail their checksum are then a
 // torn write only if no other batch begins after them, and only if the machine went down: a process that dies can
 // truncate its last batch, but not garble it. The counts in the headers of later batches show which shards a lost
 // batch wrote to. A shard for which no later batch has a count is assumed to have lost writes too.
-func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
+func Judge(pieces []Piece, held []int, known Known) Verdict {
 	all := append(slices.Clone(held), RaftShard)
 
 	run := newLogRun(BatchHead{})
@@ -117,7 +121,7 @@ func JudgeLog(pieces []LogPiece, held []int, known LogKnown) LogVerdict {
 	corruptTail := gap.begunAfterUnreadable || (gap.garbled && known.SameBoot)
 	tailLost := endsEarly || corruptTail || known.Broken
 
-	var verdict LogVerdict
+	var verdict Verdict
 	for _, s := range all {
 		if run.lost[s] || run.uncertain[s] || tailLost {
 			verdict.Missing = append(verdict.Missing, s)
@@ -158,7 +162,7 @@ func newLogRun(last BatchHead) logRun {
 }
 
 // addBatch adds a readable batch to a run. Each count in its header settles whether that shard has lost parts.
-func addBatch(run *logRun, p *LogPiece) {
+func addBatch(run *logRun, p *Piece) {
 	for _, c := range p.Head.Counts {
 		complete := !run.uncertain[c.Shard]
 		if before, counted := run.totals[c.Shard]; counted || run.fromFirst {
@@ -214,31 +218,6 @@ func CountParts(start, number uint64, parts, held []int, totals []uint64) BatchH
 
 	return h
 }
-
-// Mark records in a data directory that one copy of a shard is corrupt. Each copy that a store creates gets a number
-// that is unique within the store.
-type Mark struct {
-	Store  uint64 `json:"store"` // member id of the store that has the copy; its generation is ignored
-	Copy   uint32 `json:"copy"`
-	Reason string `json:"reason"`
-
-	// Accepting means that an operator has run "node accept-loss", which is replacing the corrupt copy with the users
-	// that are still readable. Such a mark applies whatever the copy's number is.
-	Accepting bool `json:"accepting,omitempty"`
-}
-
-// MarkHolds reports whether a mark applies to a copy of a shard. at is the copy's number, and self is the member id of
-// its store. A mark does not apply if it is for a copy that has been dropped, or for another store, as can happen in a
-// restored directory.
-func MarkHolds(m Mark, self uint64, at uint32) bool {
-	return StoreOf(m.Store) == StoreOf(self) && (m.Copy == at || m.Accepting) && m.Reason != ""
-}
-
-// NextOpen says how to open a store after the given number of attempts have failed on corruption. The first attempt is
-// strict, and fails on any unreadable file. The second is lenient, and reports such a file only when it is read. After
-// two failures ok is false, and a new store must replace this one. Other failures, such as a locked directory or an
-// unresponsive disk, do not mean corruption and must not be counted.
-func NextOpen(failed int) (lenient, ok bool) { return failed > 0, failed < 2 }
 
 // Replays reports whether start-up must replay the WAL batch with this sequence number into a column family. applied is
 // the sequence number of the last batch that the column family's files contain.

@@ -1,4 +1,4 @@
-package shard
+package space
 
 import "testing"
 
@@ -33,12 +33,6 @@ func TestFlushesGrowWithTheStore(t *testing.T) {
 		if NeedsFlush(limit-1, stored, 0) || !NeedsFlush(limit, stored, 0) || !NeedsFlush(1, stored, FlushIdle) {
 			t.Errorf("with %d bytes stored, a flush must be due exactly at %d bytes, or when idle", stored, limit)
 		}
-	}
-}
-
-func TestFlushDue(t *testing.T) {
-	if FlushDue(0, 10*FlushIdle) || FlushDue(1, FlushIdle-1) || !FlushDue(1, FlushIdle) || !FlushDue(FlushBytes, 0) {
-		t.Error("a flush must be due exactly at FlushBytes, or after FlushIdle with unflushed data")
 	}
 }
 

@@ -1,9 +1,6 @@
-package shard
+package space
 
-import (
-	"errors"
-	"strings"
-)
+import "tandem/shard/internal/base"
 
 // RocksDB compacts a level only when the level has grown, so deletes rarely trigger a compaction: a delete adds only a
 // small tombstone, and leaves the user's value in an older file. Tombstone and value are garbage that takes space and
@@ -16,7 +13,7 @@ import (
 const (
 	// ReclaimEvery is how long, in ns, continuing deletes may postpone the decision to compact a shard. It is also the
 	// min time between two samples of a shard (see Sample).
-	ReclaimEvery = 20 * second
+	ReclaimEvery = 20 * base.Second
 
 	// SampleUsers is the min number of live users in a sample. A sample reads whole buckets, which are representative
 	// because users are assigned to them by hash. The first users of a bucket would not be representative, because they
@@ -38,7 +35,7 @@ const (
 	// toleratedBytes is the size of garbage in one shard that is too small to be worth a compaction, however small the
 	// shard is. It takes at least minDeletes deletes to produce that much.
 	toleratedBytes = 256 << 10
-	minDeletes     = toleratedBytes / MaxText
+	minDeletes     = toleratedBytes / base.MaxText
 )
 
 // Garbage holds the counts from which a node estimates how much deleted data a replica has, without scanning it.
@@ -110,7 +107,11 @@ const (
 // NextReclaim decides what to do about the garbage of one replica. shards is the cluster's number of shards. While
 // deletes continue, it postpones the decision for up to ReclaimEvery, because a later compaction has less to rewrite.
 func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, ReclaimAction) {
-	r.BusySince = Since(r.BusySince, g.Deletes > r.Deletes, now)
+	if g.Deletes <= r.Deletes {
+		r.BusySince = 0
+	} else if r.BusySince <= 0 {
+		r.BusySince = now
+	}
 	r.Deletes = g.Deletes
 	r.Sampled = min(r.Sampled, g.Deletes+g.Overwrites)
 
@@ -157,23 +158,23 @@ func Unexplained(g Garbage, s Sample) uint64 {
 // deadBytes estimates a shard's garbage. A sample can miss a few large live users and so overestimate it, so the result
 // is limited to what the deletes and overwrites can account for.
 func deadBytes(g Garbage, s Sample) uint64 {
-	return min(Unexplained(g, s), (g.Deletes+g.Overwrites)*MaxText)
+	return min(Unexplained(g, s), (g.Deletes+g.Overwrites)*base.MaxText)
 }
 
 // ReclaimAtRest reports whether to compact a shard for less garbage than ReclaimSampled asks, because its load does not
 // explain it. bias is what stayed Unexplained after the last such compaction, and must not cause another.
 func ReclaimAtRest(g Garbage, s Sample, l Load, bias uint64) bool {
-	tolerated := max(toleratedBytes, 2*g.Bytes/untidyShare) + untidyAllowance(l, g.Bytes)
+	tolerated := max(toleratedBytes, 2*g.Bytes/UntidyShare) + untidyAllowance(l, g.Bytes)
 	g.Bytes -= min(g.Bytes, bias)
 
 	return deadBytes(g, s) >= tolerated
 }
 
 // WithoutSuffix adjusts the garbage estimate of a column family that has a witness's suffix, so that the suffix's
-// entries are not mistaken for dead users.
-func WithoutSuffix(g Garbage, s *Suffix) Garbage {
-	g.Users += s.End - s.Base
-	g.Bytes -= min(g.Bytes, uint64(s.Bytes))
+// entries, which take the given bytes, are not mistaken for dead users.
+func WithoutSuffix(g Garbage, entries, bytes uint64) Garbage {
+	g.Users += entries
+	g.Bytes -= min(g.Bytes, bytes)
 
 	return g
 }
@@ -197,50 +198,4 @@ func CompactionRoom(g Garbage, fileBytes uint64) uint64 {
 	liveShare := float64(g.Users+1) / float64(g.Users+g.Deletes+1)
 
 	return uint64(float64(fileBytes) * min(1, 2*liveShare))
-}
-
-// The states of a purge, which erases deleted data from the files of one node.
-const (
-	PurgeRunning = "running"
-	PurgeDone    = "purged"
-	PurgeFailed  = "failed"
-)
-
-// PurgeSchedule is the input of a node's decision to start a purge automatically. Times are in ns.
-type PurgeSchedule struct {
-	Within      int64 // how long deleted data may stay in files; 0 if there is no limit
-	SinceLast   int64 // time since the last complete purge started; negative if the clock was set back
-	Failed      bool  // the last purge did not complete
-	SinceFailed int64 // time since the purge that did not complete
-	InSync      bool  // all shards on this node have both replicas in sync
-}
-
-// PurgeDue reports whether a purge must start now, so that no deleted data outlives the limit s.Within. Normally a
-// purge is due after three quarters of the limit. While a backup is out of sync, the purge waits until seven eighths in
-// case the backup returns: a purge deletes the WAL that a catch-up would read, so the backup would need a snapshot. The
-// last eighth is left for the purge itself, and for a few retries.
-func PurgeDue(s PurgeSchedule) bool {
-	switch {
-	case s.Within == 0, s.Failed && s.SinceFailed < s.Within/32:
-		return false
-	case s.SinceLast < 0:
-		return true
-	case s.InSync:
-		return s.SinceLast >= s.Within/4*3
-	}
-
-	return s.SinceLast >= s.Within/8*7
-}
-
-// CheckPurgeID returns an error unless id can name a purge: 1 to 64 letters, digits, hyphens and underscores.
-func CheckPurgeID(id string) error {
-	isOther := func(c rune) bool {
-		return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_')
-	}
-
-	if id == "" || len(id) > 64 || strings.ContainsFunc(id, isOther) {
-		return errors.New("invalid purge id: expected 1 to 64 letters, digits, - and _")
-	}
-
-	return nil
 }

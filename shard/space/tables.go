@@ -1,4 +1,6 @@
-package shard
+package space
+
+import "tandem/shard/internal/base"
 
 // UsualFlushes is RocksDB's default for how many flushes of a shard start a compaction.
 const UsualFlushes = 4
@@ -23,7 +25,7 @@ const (
 
 	// LoadPeriod is the time over which a Load is measured, in ns. Changing the number of flushes writes a file, so it
 	// should be rare.
-	LoadPeriod = 10 * second
+	LoadPeriod = 10 * base.Second
 
 	busyShare  = 250     // a shard is busy if a period writes more than one in so many records
 	smallShard = 2 << 20 // uncompressed bytes that take only milliseconds to compact
@@ -39,13 +41,13 @@ type Load struct {
 //
 // A busy shard waits until old versions would take a third of it, so an import, which leaves none, waits longest.
 // Waiting longer would speed up updates, but slow down scans, which step over every version. A shard catches up once
-// its flushed files exceed what its load explains, which keeps it within SpaceLimit. Both are optional, and need Room.
+// its flushed files exceed what its load explains, which keeps it within Limit. Both are optional, and need Room.
 func FlushesUnderLoad(l Load, files, flushed, total uint64, room int64) int {
 	usual := FlushesPerCompaction(files, flushed, total)
 
 	switch {
 	case room < int64(total):
-	case flushed >= max(toleratedBytes, total/untidyShare)+untidyAllowance(l, total):
+	case flushed >= max(toleratedBytes, total/UntidyShare)+untidyAllowance(l, total):
 		return 1
 	case l.Writes*busyShare > l.Records && files > 0:
 		replacedPerFlush := flushed / files * (l.Writes - min(l.Writes, l.Added)) / l.Writes
