@@ -19,7 +19,7 @@ export GOWORK := off
 export CGO_ENABLED := 1
 unexport GOOS GOARCH
 
-PROC := tandem/wire/proc
+PROC := tandem/internal/proc
 COMMIT := $(shell git describe --always --dirty 2>/dev/null)
 SYFT := github.com/anchore/syft/cmd/syft@v1.57.2
 CHROMEDP := github.com/chromedp/chromedp@v0.15.1

@@ -21,8 +21,8 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
+	"tandem/internal/proc"
 	"tandem/shard"
-	"tandem/wire/proc"
 )
 
 // backupCommand is "bench backup": it measures a backup, a restore and an undo, and their effect on other requests.

@@ -18,7 +18,7 @@ import (
 	"tandem/bench/soak"
 	"tandem/bench/target"
 	"tandem/cli/dev"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // settings is the command line. A flag such as --max-stall can also be set as TANDEM_BENCH_MAX_STALL.

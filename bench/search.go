@@ -19,7 +19,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/cli/dev"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // searchCommand is "bench search": it measures a search that scans all users and finds none.

@@ -9,7 +9,7 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/gateway/aggregator"
 	"tandem/gateway/api"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // aggregatorGCPercent lets the heap grow by only half between collections. The live users make up most of the heap, so

@@ -18,8 +18,8 @@ import (
 	"tandem/cli/moment"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
+	"tandem/internal/proc"
 	"tandem/internal/shell"
-	"tandem/wire/proc"
 )
 
 // backupCommands is the grammar of "tandem backup".

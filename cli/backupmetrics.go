@@ -11,7 +11,7 @@ import (
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
 	"tandem/cli/internal/command"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // serveBackupMetrics serves /metrics in the background, until the server is closed.

@@ -12,8 +12,8 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
+	"tandem/internal/proc"
 	"tandem/internal/shell"
-	"tandem/wire/proc"
 )
 
 // changesFlags are the flags of "tandem changes".

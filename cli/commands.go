@@ -15,7 +15,7 @@ import (
 	"tandem/cli/dev"
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // Exit codes that several commands share.

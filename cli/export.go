@@ -19,8 +19,8 @@ import (
 	"tandem/cli/userfile"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/proc"
 	"tandem/internal/shell"
-	"tandem/wire/proc"
 )
 
 // exportFlags are the flags of "tandem export".

@@ -15,11 +15,11 @@ import (
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/host"
 	"tandem/internal/shell"
 	"tandem/shard"
 	indexes "tandem/shard/index"
 	"tandem/shard/space"
-	"tandem/wire/host"
 )
 
 // indexCommands is the grammar of "tandem index".

@@ -12,7 +12,7 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // nodesCommands is the grammar of "tandem nodes".

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"tandem/gateway/api"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // A cluster does not remember how an operation ended, so a watcher infers it from three states: the first and the last

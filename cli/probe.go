@@ -10,7 +10,7 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // Probe returns the readiness of the local gateway that listens on an address.

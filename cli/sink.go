@@ -11,7 +11,7 @@ import (
 	"tandem/cli/sink"
 	"tandem/client/httpapi"
 	"tandem/gateway/kafka"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // exitSinkGap is the exit code of "tandem sink" after a gap in the feed or in the topic.

@@ -14,8 +14,8 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/proc"
 	"tandem/shard"
-	"tandem/wire/proc"
 )
 
 // statusFlags are the flags of "tandem status".

@@ -20,9 +20,9 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/proc"
 	"tandem/internal/shell"
 	"tandem/shard/attributes"
-	"tandem/wire/proc"
 )
 
 // userCommands is the grammar of "tandem user". The flags that choose or describe users ignore the environment.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 func TestInvalidSettings(t *testing.T) {

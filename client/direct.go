@@ -19,11 +19,11 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/host"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard"
-	"tandem/wire/host"
 )
 
 // queryPause is the pause before a query is repeated.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"tandem/gateway/router"
-	"tandem/wire/host"
+	"tandem/internal/host"
 	"tandem/wire/textapi"
 )
 

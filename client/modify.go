@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // After a conflict, Modify pauses for a random time below a limit that doubles between these values.

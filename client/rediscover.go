@@ -8,7 +8,7 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/router"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 const rediscoverEvery = time.Second

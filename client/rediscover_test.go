@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // serveMembers returns the address of a service that lists the current members.

@@ -17,9 +17,9 @@ import (
 	"tandem/gateway/forward"
 	"tandem/gateway/rest"
 	"tandem/gateway/router"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
 )
 
 // config holds the server's settings, from flags, TANDEM_* environment variables and the --config file.

@@ -12,8 +12,8 @@ import (
 
 	"tandem/cli"
 	"tandem/gateway/api"
+	"tandem/internal/proc"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
 )
 
 // "gateway status" reports what the settings leave unprotected.

@@ -11,7 +11,7 @@ import (
 	"tandem/gateway/admission"
 	"tandem/gateway/auth"
 	"tandem/gateway/rest"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // reloadable lists the flags that take effect on SIGHUP. All others need a restart.

@@ -4,11 +4,11 @@ import (
 	"io/fs"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/internal/cgroup"
 	"tandem/node/store"
 	"tandem/shard/admit"
-	"tandem/wire/host"
 	"tandem/wire/textapi"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"github.com/google/uuid"
 
+	"tandem/internal/host"
 	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 func TestClientCertificateAllowsOnlyUsers(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/internal/proc"
 	"tandem/node/certtool"
 	"tandem/node/offline"
-	"tandem/wire/proc"
 )
 
 // subcommands are what the program can do instead of serving. They have a parser of their own, because with a shared

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/leadership"
@@ -19,7 +20,6 @@ import (
 	"tandem/node/status"
 	"tandem/node/store"
 	"tandem/shard/replica"
-	"tandem/wire/proc"
 )
 
 // nodeHelp is the description in --help.

@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/startup"
@@ -17,7 +18,6 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )

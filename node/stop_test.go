@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/lease"
-	"tandem/wire/host"
 )
 
 func TestOnlyASecondRequestEndsTheHandover(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/workload"
 	"tandem/cli/dev"
+	"tandem/internal/proc"
 	"tandem/shard"
-	"tandem/wire/proc"
 )
 
 // UpgradeCommand is "bench upgrade": it upgrades a cluster under load, one process at a time.

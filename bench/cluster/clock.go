@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // Machine code of time.now, from Go's runtime/time_linux_amd64.s. The function returns the wall clock's seconds in AX.

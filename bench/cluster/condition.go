@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // Span is a range of durations.

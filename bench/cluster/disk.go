@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // Site is a running cluster into which faults are injected.

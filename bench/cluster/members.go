@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 	"tandem/wire/textapi"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // A noisy neighbour works in bursts, as a build does. Timeouts that adapt to a steady load would be an easier test.

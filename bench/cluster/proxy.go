@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // link is an in-process TCP proxy for the connections that one process of the cluster opens to another.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // takeoverLimit is how long the other nodes get to take over from a stopped one.

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"tandem/bench/workload"
+	"tandem/internal/host"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // hexLine is a frame of a transcript in docs/internals/wire.md: > goes to the node, < comes from it.

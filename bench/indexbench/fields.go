@@ -23,8 +23,8 @@ import (
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/proc"
 	"tandem/shard/space"
-	"tandem/wire/proc"
 )
 
 // fieldsCommand is "bench index fields".

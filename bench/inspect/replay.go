@@ -11,8 +11,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"tandem/bench/inspect/frametext"
+	"tandem/internal/proc"
 	"tandem/wire"
-	"tandem/wire/proc"
 )
 
 type replayCommand struct {

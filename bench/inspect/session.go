@@ -14,12 +14,12 @@ import (
 
 	"tandem/bench/inspect/frametext"
 	"tandem/cli/dev"
+	"tandem/internal/host"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 

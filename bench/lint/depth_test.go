@@ -20,7 +20,7 @@ func isPerPackage(f *function) bool {
 	if f.startUp || isExempt(f.pkg) || isDial(f) {
 		return true
 	}
-	if f.object == nil || (f.object.Pkg().Name() != "main" && f.pkg != "wire/proc") { // proc has the hooks for settings
+	if f.object == nil || (f.object.Pkg().Name() != "main" && f.pkg != "internal/proc") { // proc has the hooks for settings
 		return false
 	}
 

@@ -1,17 +1,17 @@
 package lint
 
 // benchBase is what every package of the load generator may import.
-var benchBase = []string{"wire", "wire/host", "wire/proc", "shard", "cli/dev", "bench/cluster", "bench/httpload"}
+var benchBase = []string{"wire", "internal/host", "internal/proc", "shard", "cli/dev", "bench/cluster", "bench/httpload"}
 
 // benchLoad adds the packages that generate and send load.
 var benchLoad = with(benchBase, "bench/rig", "bench/workload", "bench/target", "bench/load")
 
 var benchRows = map[string]row{
-	"bench/cluster": {imports: []string{"shard", "wire", "wire/host", "wire/proc", "wire/textapi", "node/wal", "cli/dev",
+	"bench/cluster": {imports: []string{"shard", "wire", "internal/host", "internal/proc", "wire/textapi", "node/wal", "cli/dev",
 		"internal/shell"}},
 	"bench/httpload": {imports: []string{"bench/internal/httpresponse"}},
-	"bench/inspect": {imports: []string{"wire/...", "shard", "cli/dev", "bench/cluster", "bench/inspect/frametext",
-		"internal/shell"}},
+	"bench/inspect": {imports: with(programBase, "shard", "cli/dev", "bench/cluster", "bench/inspect/frametext",
+		"internal/shell")},
 	"bench/lint": {},
 
 	"bench/peers":         {imports: []string{"bench/peers/..."}},
@@ -32,7 +32,7 @@ var benchRows = map[string]row{
 	"bench/e2e":      {},
 	"bench/rig":      {imports: with(benchBase, "internal/scratch")},
 	"bench/workload": {imports: []string{"shard/attributes", "bench/callers/loop"}},
-	"bench/target": {imports: with(benchBase, "wire/textfile", "gateway/api", "client", "bench/rig",
+	"bench/target": {imports: with(benchBase, "internal/textfile", "gateway/api", "client", "bench/rig",
 		"bench/workload", "client/httpapi")},
 	"bench/load":   {imports: with(benchBase, "gateway/api", "bench/rig", "bench/workload", "bench/target")},
 	"bench/check":  {imports: with(benchLoad, "shard/unique", "wire/textapi")},

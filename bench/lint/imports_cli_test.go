@@ -1,7 +1,7 @@
 package lint
 
 // cliWriter is what both an import and a restore may import.
-var cliWriter = []string{"wire", "wire/proc", "shard", "gateway/api", "client/httpapi", "internal/...", "cli/progress",
+var cliWriter = []string{"wire", "internal/proc", "shard", "gateway/api", "client/httpapi", "internal/...", "cli/progress",
 	"cli/uniques", "cli/internal/command", "cli/internal/bulk", "cli/internal/preview"}
 
 // cliRows describes the client and the command line.
@@ -29,31 +29,31 @@ var cliRows = map[string]row{
 		"cli/userfile/members", "internal/shell"}},
 	"cli/progress": {tool: true},
 
-	"cli/internal/command": {tool: true, imports: []string{"shard", "wire/proc", "gateway/api", "cli/backup/manifest",
+	"cli/internal/command": {tool: true, imports: []string{"shard", "internal/proc", "gateway/api", "cli/backup/manifest",
 		"cli/progress", "internal/ndjson"}},
 	"cli/internal/bulk": {tool: true, imports: []string{"shard", "gateway/api", "client/httpapi", "cli/uniques",
 		"cli/internal/command"}},
 	"cli/internal/preview": {tool: true, imports: []string{"shard/attributes", "gateway/api", "cli/progress"}},
 	"cli/internal/constraint": {tool: true, imports: []string{"shard", "gateway/api", "client/httpapi", "cli/uniques",
 		"cli/internal/bulk"}},
-	"cli/internal/importer": {tool: true, imports: with(cliWriter, "wire/host", "shard/attributes", "cli/userfile/...",
+	"cli/internal/importer": {tool: true, imports: with(cliWriter, "internal/host", "shard/attributes", "cli/userfile/...",
 		"cli/internal/lookup")},
-	"cli/internal/restore": {tool: true, imports: with(cliWriter, "wire/textfile", "cli/backup/...", "cli/moment",
+	"cli/internal/restore": {tool: true, imports: with(cliWriter, "internal/textfile", "cli/backup/...", "cli/moment",
 		"cli/internal/constraint")},
 	"cli/internal/filtercheck": {tool: true, imports: []string{"shard", "shard/attributes", "shard/search", "gateway/api"}},
 
 	"client": {perPackage: "the Go client", imports: []string{"client/httpapi", "gateway/api", "gateway/router",
-		"shard", "shard/attributes", "wire", "wire/certs", "wire/host", "wire/textapi"}},
+		"shard", "shard/attributes", "wire", "wire/certs", "internal/host", "wire/textapi"}},
 	"client/clienttest": {perPackage: "the Go client", imports: []string{"client", "client/httpapi"}},
 	"client/example":    {perPackage: "the example application", imports: []string{"client"}},
-	"client/httpapi": {perPackage: "the Go client", imports: []string{"wire/textfile", "shard", "shard/feed",
+	"client/httpapi": {perPackage: "the Go client", imports: []string{"internal/textfile", "shard", "shard/feed",
 		"shard/index", "gateway/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...", "cli/moment",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
 		"shard/attributes", "gateway/aggregator", "gateway/kafka", "cli/sink", "cli/dev",
 		"internal/...", "cli/internal/...")},
-	"cli/dev": {tool: true, imports: []string{"shard", "wire/host", "wire/proc", "wire/textapi", "gateway/api", "client/httpapi",
+	"cli/dev": {tool: true, imports: []string{"shard", "internal/host", "internal/proc", "wire/textapi", "gateway/api", "client/httpapi",
 		"shard/index", "internal/shell"}},
 	"cli/tandem": {tool: true, imports: []string{"cli"}},
-	"cli/sink":   {tool: true, imports: []string{"wire/proc", "gateway/api", "client/httpapi", "gateway/kafka", "cli/progress"}},
+	"cli/sink":   {tool: true, imports: []string{"internal/proc", "gateway/api", "client/httpapi", "gateway/kafka", "cli/progress"}},
 }

@@ -1,8 +1,8 @@
 package lint
 
 // gatewayBase is what the packages of the gateway's server may import.
-var gatewayBase = []string{"wire/...", "shard", "shard/admit", "shard/feed", "shard/attributes", "shard/search",
-	"shard/unique", "shard/spare", "shard/index", "shard/space", "shard/readiness", "internal/delays"}
+var gatewayBase = with(programBase, "shard", "shard/admit", "shard/feed", "shard/attributes", "shard/search",
+	"shard/unique", "shard/spare", "shard/index", "shard/space", "shard/readiness", "internal/delays")
 
 var gatewayRows = map[string]row{
 	"gateway":           {imports: with(gatewayBase, "gateway/...", "cli")}, // "gateway import" and the like
@@ -11,7 +11,7 @@ var gatewayRows = map[string]row{
 	"gateway/auth":      {imports: gatewayBase},
 	"gateway/admission": {imports: with(gatewayBase, "gateway/metrics", "gateway/router")},
 	"gateway/front":     {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
-	"gateway/router": {imports: []string{"wire", "wire/host", "wire/certs", "wire/peer", "shard", "shard/feed", "shard/unique",
+	"gateway/router": {imports: []string{"wire", "internal/host", "wire/certs", "wire/peer", "shard", "shard/feed", "shard/unique",
 		"shard/search", "shard/index", "shard/admit", "gateway/api"}},
 	"gateway/admin": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward",
 		"internal/shell")},
@@ -25,7 +25,7 @@ var gatewayRows = map[string]row{
 		"gateway/kafka", "gateway/aggregator/fold", "internal/unpack"}},
 	"gateway/forward": {imports: with(gatewayBase, "gateway/api", "gateway/aggregator/fold")},
 
-	"gateway/kafka":            {perPackage: "Kafka", imports: []string{"wire/textfile"}},
+	"gateway/kafka":            {perPackage: "Kafka", imports: []string{"internal/textfile"}},
 	"gateway/gatewaytest":      {tool: true, imports: []string{"gateway/api", "gateway/router", "gateway/gatewaytest/fake"}},
 	"gateway/gatewaytest/fake": {imports: with(gatewayBase, "gateway/gatewaytest/ports")},
 

@@ -1,16 +1,16 @@
 package lint
 
 // nodeBase is what every package above the storage layer may import.
-var nodeBase = []string{"wire/...", "shard", "shard/replica", "shard/lease", "shard/views", "shard/index", "shard/lag",
+var nodeBase = with(programBase, "shard", "shard/replica", "shard/lease", "shard/views", "shard/index", "shard/lag",
 	"shard/attributes", "shard/search", "shard/unique", "shard/healing", "shard/admit", "node/store", "node/wal",
-	"shard/space", "shard/diskhealth", "shard/readiness", "shard/walcheck", "internal/delays", "internal/ndjson"}
+	"shard/space", "shard/diskhealth", "shard/readiness", "shard/walcheck", "internal/delays", "internal/ndjson")
 
 var nodeRows = map[string]row{
 	"node/wal": {pure: true},
 	"node/store": {imports: []string{"shard", "shard/replica", "shard/views", "shard/index", "node/wal",
 		"internal/shell", "internal/unpack", "shard/space", "shard/walcheck"},
 		libraries: []string{rocksDB}, banned: []string{"net"}},
-	"node/migrate": {tool: true, imports: []string{"shard", "shard/views", "node/store", "wire/proc", "internal/unpack"},
+	"node/migrate": {tool: true, imports: []string{"shard", "shard/views", "node/store", "internal/proc", "internal/unpack"},
 		libraries: []string{rocksDB, raft}, banned: []string{"net"}},
 	"node/recovery": {tool: true, imports: []string{"shard", "shard/views", "shard/index", "node/store", "node/wal",
 		"wire", "internal/shell", "shard/walcheck"}, banned: []string{"net"}},
@@ -33,10 +33,9 @@ var nodeRows = map[string]row{
 
 	"node/offline":  {tool: true, imports: with(nodeBase, "node/migrate", "node/recovery")},
 	"node/nodetest": {tool: true, imports: with(nodeBase, "node/bus", "node/config")},
-	"node/certtool": {tool: true, imports: []string{"wire/...", "shard", "node/internal/machines",
-		"internal/shell"}},
+	"node/certtool": {tool: true, imports: with(programBase, "shard", "node/internal/machines", "internal/shell")},
 
-	"node/internal/machines": {tool: true, imports: []string{"wire/..."}},
+	"node/internal/machines": {tool: true, imports: programBase},
 
 	"node": {imports: with(nodeBase, "node/...")},
 }

@@ -1,5 +1,8 @@
 package lint
 
+// programBase is the protocol, and what a process needs from its machine.
+var programBase = []string{"wire/...", "internal/host", "internal/proc", "internal/textfile"}
+
 // sharedRows describes the packages that all programs build on.
 var sharedRows = map[string]row{
 	"internal/unpack":  {pure: true},
@@ -8,13 +11,13 @@ var sharedRows = map[string]row{
 	"internal/shell":   {pure: true},
 	"internal/scratch": {tool: true},
 
-	"wire":          {},
-	"wire/textfile": {},
-	"wire/textapi":  {imports: []string{"shard", "shard/readiness"}},
-	"wire/host":     {},
-	"wire/proc":     {imports: []string{"wire/host", "wire/textfile", "internal/ndjson"}},
-	"wire/certs":    {imports: []string{"wire/host", "wire/textfile", "shard"}},
-	"wire/peer":     {imports: []string{"wire", "wire/host", "wire/certs", "shard"}},
+	"wire":              {},
+	"internal/textfile": {},
+	"wire/textapi":      {imports: []string{"shard", "shard/readiness"}},
+	"internal/host":     {},
+	"internal/proc":     {imports: []string{"internal/host", "internal/textfile", "internal/ndjson"}},
+	"wire/certs":        {imports: []string{"internal/host", "internal/textfile", "shard"}},
+	"wire/peer":         {imports: []string{"wire", "internal/host", "wire/certs", "shard"}},
 
 	"shard": {pure: true, imports: []string{"internal/shell",
 		"shard/internal/base", "shard/space", "shard/readiness", "shard/diskhealth", "shard/walcheck"}},

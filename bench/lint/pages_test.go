@@ -195,8 +195,8 @@ func TestVersionFollowsChangelog(t *testing.T) {
 	tree := readTree(t, os.DirFS(root))
 	_, releases, _ := strings.Cut(tree["CHANGELOG.md"], "\n## ")
 	newest, _, _ := strings.Cut(releases, " ")
-	if want := fmt.Sprintf("const version = %q", newest); !strings.Contains(tree["wire/proc/program.go"], want) {
-		t.Errorf("wire/proc/program.go: want %s, as in the first release heading of CHANGELOG.md", want)
+	if want := fmt.Sprintf("const version = %q", newest); !strings.Contains(tree["internal/proc/program.go"], want) {
+		t.Errorf("internal/proc/program.go: want %s, as in the first release heading of CHANGELOG.md", want)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/cli/dev"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // Job describes a run.

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // The numbers of open files that a run needs besides its connections.

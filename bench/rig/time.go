@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // Interrupted returns dev.ErrInterrupted if ctx has ended, and otherwise nil.

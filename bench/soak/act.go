@@ -15,7 +15,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/cli/dev"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 	"tandem/wire/textapi"
 )
 

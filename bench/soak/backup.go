@@ -15,8 +15,8 @@ import (
 	"tandem/bench/workload"
 	"tandem/cli/dev"
 	"tandem/client/httpapi"
+	"tandem/internal/proc"
 	"tandem/shard"
-	"tandem/wire/proc"
 )
 
 // The exit codes after which a backup or a restore is to be run again.

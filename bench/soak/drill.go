@@ -24,7 +24,7 @@ import (
 	"tandem/cli/dev"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // DrillCommand is "bench drill".

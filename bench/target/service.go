@@ -16,7 +16,7 @@ import (
 
 	"tandem/bench/rig"
 	"tandem/client/httpapi"
-	"tandem/wire/textfile"
+	"tandem/internal/textfile"
 )
 
 // AccessFlags configure authentication and TLS for a service.

@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"tandem/internal/host"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/shard/index"
-	"tandem/wire/host"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // This file finds and stops clusters that another process started, using their pid files.

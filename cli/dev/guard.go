@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // releaseMessage, sent to a guard's standard input, tells the guard process to exit without killing anything.

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/wire/host"
-	"tandem/wire/proc"
+	"tandem/internal/host"
+	"tandem/internal/proc"
 )
 
 // ErrInterrupted marks work that was aborted by a signal, or because nothing reads the output any more.

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"syscall"
 
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/shard/index"
-	"tandem/wire/proc"
 )
 
 // ErrPlan marks errors that prevent a cluster from starting as planned.

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"tandem/wire/host"
+	"tandem/internal/host"
 	"tandem/wire/textapi"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"tandem/wire/host"
-	"tandem/wire/proc"
+	"tandem/internal/host"
+	"tandem/internal/proc"
 	"tandem/wire/textapi"
 )
 

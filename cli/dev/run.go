@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"time"
 
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // ErrSettings is wrapped by errors about invalid or conflicting settings.

@@ -11,10 +11,10 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/proc"
 	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/shard/index"
-	"tandem/wire/proc"
 )
 
 // TypedBench returns what a user types to run the bench in this program's directory.

@@ -17,7 +17,7 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/kafka"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 const serverTimeout = 10 * time.Second

@@ -14,8 +14,8 @@ import (
 	"unicode"
 
 	"tandem/gateway/api"
+	"tandem/internal/textfile"
 	"tandem/shard/feed"
-	"tandem/wire/textfile"
 )
 
 // credentials are what a client has read from --token, --token-file and --ca.

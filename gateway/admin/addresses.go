@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"tandem/gateway/api"
+	"tandem/internal/host"
 	"tandem/internal/shell"
 	"tandem/shard"
-	"tandem/wire/host"
 )
 
 // addUnrecorded reports the nodes that have no address in the roster. After all nodes have moved, they withhold the

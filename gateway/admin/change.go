@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/internal/proc"
 	"tandem/shard"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard"
-	"tandem/wire/host"
 )
 
 // pollInterval is the pause between two surveys while an operation runs.

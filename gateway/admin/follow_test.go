@@ -10,9 +10,9 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/router"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 

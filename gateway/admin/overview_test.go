@@ -10,10 +10,10 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/router"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/shard/readiness"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 

@@ -14,9 +14,9 @@ import (
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
 	"tandem/internal/delays"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 

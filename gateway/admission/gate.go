@@ -12,9 +12,9 @@ import (
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
 	"tandem/internal/delays"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/admit"
-	"tandem/wire/host"
 )
 
 // defaultRequestsPerCPU is the default of --max-requests for each CPU.

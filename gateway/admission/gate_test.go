@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"tandem/gateway/metrics"
+	"tandem/internal/host"
 	"tandem/shard/admit"
-	"tandem/wire/host"
 )
 
 // A gate that kept the earlier deadline would reserve more time than any request has.

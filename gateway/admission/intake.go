@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"time"
 
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 
 	"tandem/gateway/router"
 	"tandem/internal/delays"
+	"tandem/internal/host"
 	"tandem/shard/admit"
-	"tandem/wire/host"
 )
 
 // lateAfter is the latency target, which a longer --deadline does not change.

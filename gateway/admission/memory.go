@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"time"
 
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 const (

@@ -17,9 +17,9 @@ import (
 	"tandem/gateway/forward"
 	"tandem/gateway/front"
 	shared "tandem/gateway/metrics"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/aggregator/fold"
 	"tandem/gateway/kafka"
+	"tandem/internal/proc"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
 )
 
 // Settings are an aggregator's flags.

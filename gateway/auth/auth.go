@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // Token is an authenticated identity, from the token file or a JWT.

@@ -18,8 +18,8 @@ import (
 
 	"github.com/MicahParks/jwkset"
 
-	"tandem/wire/proc"
-	"tandem/wire/textfile"
+	"tandem/internal/proc"
+	"tandem/internal/textfile"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"golang.org/x/time/rate"
 
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 const (

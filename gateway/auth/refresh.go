@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 const (

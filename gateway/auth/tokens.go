@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/wire/textfile"
+	"tandem/internal/textfile"
 )
 
 // tokens maps the SHA-256 of each token to its entry. A token has 256 random bits and cannot be guessed, so a fast

@@ -11,7 +11,7 @@ import (
 	"runtime/debug"
 	"time"
 
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // resumedConn is a connection handed to net/http. Its Read first returns the bytes that the front has already read.

@@ -14,7 +14,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/metrics"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // ShutdownTimeout limits the wait for requests in flight after the drain period. It exceeds readTimeout, so that a

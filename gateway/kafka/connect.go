@@ -25,7 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"tandem/wire/textfile"
+	"tandem/internal/textfile"
 )
 
 // Flags specify how to reach a Kafka cluster, and how to create and write topics. A zero value selects the default.

@@ -11,10 +11,10 @@ import (
 
 	"tandem/gateway/router"
 	"tandem/internal/delays"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/shard/readiness"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
 )
 
 // The resolution of the native latency histogram.

@@ -15,10 +15,10 @@ import (
 	"tandem/gateway/admission"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 const smallUser = `{"name":"a","email":"a","group":1}`

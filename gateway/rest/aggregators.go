@@ -8,8 +8,8 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/forward"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard"
-	"tandem/wire/host"
 )
 
 // preferAggregator wraps the handler that reads a user from its shard. If the gateway has aggregators, it first asks

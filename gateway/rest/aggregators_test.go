@@ -14,10 +14,10 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/forward"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/host"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/internal/ndjson"
+	"tandem/internal/proc"
 	"tandem/wire"
-	"tandem/wire/proc"
 )
 
 const (

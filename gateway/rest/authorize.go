@@ -13,7 +13,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/auth"
 	"tandem/gateway/front"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // tokenKey is the context key for the token that authorized a request.

@@ -13,7 +13,7 @@ import (
 	"tandem/gateway/front"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // The response to a list or a batch stays in memory until the client has read it, so it reserves its size from a budget

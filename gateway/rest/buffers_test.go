@@ -15,8 +15,8 @@ import (
 
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
+	"tandem/internal/host"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // TestAPageOfMoreThanWasCounted simulates users that are inserted between the count and the read of a page. The page

@@ -8,7 +8,7 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 func TestOnlyABulkClientWaitsForItsTurn(t *testing.T) {

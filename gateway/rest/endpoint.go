@@ -12,7 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tandem/gateway/api"
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // quickRequest is the duration below which a request counts as quick, a sign that the gateway is not overloaded.

@@ -12,9 +12,9 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/feed"
-	"tandem/wire/host"
 )
 
 // maxFeedReads limits how many feeds wait for the nodes at a time. A node serves only a limited number of list pages at

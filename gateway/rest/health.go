@@ -7,9 +7,9 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/readiness"
-	"tandem/wire/host"
 )
 
 // isHealthPath reports whether a path is a health check. Those need no token and are not rate-limited.

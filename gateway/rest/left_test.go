@@ -18,9 +18,9 @@ import (
 	"tandem/gateway/front"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard/admit"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 const (

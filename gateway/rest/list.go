@@ -12,9 +12,9 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/front"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/admit"
-	"tandem/wire/host"
 )
 
 // countParameters are the query parameters of GET /api/user/count. It ignores those that only shape a page, so that a

@@ -19,9 +19,9 @@ import (
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 

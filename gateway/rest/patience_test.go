@@ -15,9 +15,9 @@ import (
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
+	"tandem/internal/host"
 	"tandem/shard/admit"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // stall is how long slow nodes take, which is several times the budget of a patient rig.

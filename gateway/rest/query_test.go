@@ -14,9 +14,9 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 const (

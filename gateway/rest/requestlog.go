@@ -11,8 +11,8 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // timingIfSlow returns the timing of a count or a list, or nil if it was not slow.

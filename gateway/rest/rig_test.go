@@ -20,11 +20,11 @@ import (
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
+	"tandem/internal/host"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/host"
-	"tandem/wire/proc"
 )
 
 // rig is a gateway in front of fake nodes. Tests with a rig run in parallel, unless other tests could make them miss a

@@ -5,8 +5,8 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard"
-	"tandem/wire/host"
 )
 
 // renewAfter is the age from which a request's stamp is answered with a fresh one. A busy client thus always has a

@@ -9,8 +9,8 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/shard"
-	"tandem/wire/host"
 )
 
 // foreignStamp returns a stamp that another gateway of a rig's nodes issued some time ago.

@@ -17,12 +17,12 @@ import (
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
+	"tandem/internal/host"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 // resizingRig is a rig whose nodes change. Its nodes and slots are indexed by node number.

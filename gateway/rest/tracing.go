@@ -20,8 +20,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"tandem/gateway/router"
+	"tandem/internal/host"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // traceQueueSize is the most finished requests that may wait for RunTracer to create their spans. Any more are not

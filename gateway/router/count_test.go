@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // An unresponsive node is excluded immediately. If a node rejects a request for several shards, the request is first

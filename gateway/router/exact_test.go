@@ -15,10 +15,10 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // This file tests what lists and counts promise while users change. A seed decides when a node executes each frame,

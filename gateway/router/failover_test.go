@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // virtualRig is a router with fake nodes, running in virtual time.

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // The deadline is on the boot-time clock, which is not virtual. So the test counts in hours.

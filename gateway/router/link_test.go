@@ -14,9 +14,9 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 

@@ -3,8 +3,8 @@ package router
 import (
 	"time"
 
+	"tandem/internal/host"
 	"tandem/shard/unique"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 

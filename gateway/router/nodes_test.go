@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // resizedSet returns a set in which slot 1 is empty and db-4 is joining. Its only shard is on nodes 0 and 2.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/shard"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 

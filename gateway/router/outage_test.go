@@ -14,9 +14,9 @@ import (
 
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/gatewaytest/ports"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 

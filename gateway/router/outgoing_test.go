@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // A busy gateway delays sending further requests until the node responds, for at most maxHold. An idle gateway sends

@@ -1,9 +1,9 @@
 package router
 
 import (
+	"tandem/internal/host"
 	"tandem/shard/admit"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // adjustPace returns a link's pace after a batch of responses, and publishes it if it has changed.

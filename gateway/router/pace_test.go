@@ -3,10 +3,10 @@ package router
 import (
 	"testing"
 
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 func TestPacingDelaysNeitherOtherNodesNorFailover(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // The times of an operation that began at 0.

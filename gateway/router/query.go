@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // The phases of a query, in addition to PhaseGateway.

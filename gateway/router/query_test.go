@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"tandem/gateway/api"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 func TestStepsOfAQuery(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // maxBatch limits how many responses readLink passes to serveLink at once.

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire/certs"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 

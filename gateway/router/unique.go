@@ -4,10 +4,10 @@ import (
 	"math/bits"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/unique"
 	"tandem/wire"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 

@@ -13,11 +13,11 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/unique"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/host"
 )
 
 // uniqueRig is a router in front of fake nodes that keep emails unique.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/views"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 

@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/internal/delays"
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/status"
@@ -13,7 +14,6 @@ import (
 	"tandem/shard"
 	"tandem/shard/readiness"
 	"tandem/wire/certs"
-	"tandem/wire/host"
 	"tandem/wire/textapi"
 )
 

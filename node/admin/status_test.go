@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
@@ -16,7 +17,6 @@ import (
 	"tandem/shard/space"
 	"tandem/shard/views"
 	"tandem/wire/certs"
-	"tandem/wire/host"
 	"tandem/wire/textapi"
 )
 

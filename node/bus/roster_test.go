@@ -4,10 +4,10 @@ import (
 	"sync"
 	"testing"
 
+	"tandem/internal/proc"
 	"tandem/node/config"
 	"tandem/shard"
 	"tandem/shard/views"
-	"tandem/wire/proc"
 )
 
 func newFounder() *Node {

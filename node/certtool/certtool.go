@@ -14,11 +14,11 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"tandem/internal/proc"
 	"tandem/internal/shell"
+	"tandem/internal/textfile"
 	"tandem/shard"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
-	"tandem/wire/textfile"
 )
 
 const help = "Creates and renews the certificates of a cluster, with one directory for each process's --certs. " +

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // newFile is a file to create.

@@ -12,12 +12,12 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/proc"
 	"tandem/internal/shell"
+	"tandem/internal/textfile"
 	"tandem/node/internal/machines"
 	"tandem/shard"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
-	"tandem/wire/textfile"
 )
 
 // packCerts holds the flags of "node certs pack".

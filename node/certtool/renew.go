@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
 )
 
 // renewCerts holds the flags of "node certs renew".

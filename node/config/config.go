@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/proc"
 	"tandem/node/internal/cgroup"
 	"tandem/node/store"
 	"tandem/shard"
@@ -20,7 +21,6 @@ import (
 	"tandem/shard/replica"
 	"tandem/shard/space"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
 )
 
 // Config holds a node's settings. Aliases are the names that earlier releases used.

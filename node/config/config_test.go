@@ -11,9 +11,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/shard/space"
-	"tandem/wire/proc"
 )
 
 // An invalid setting is rejected by name, and one just within its limits is accepted.

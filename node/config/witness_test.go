@@ -9,7 +9,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 func TestAloneAfterIsParsed(t *testing.T) {

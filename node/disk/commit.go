@@ -3,11 +3,11 @@ package disk
 import (
 	"slices"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard/diskhealth"
 	"tandem/shard/pipeline"
-	"tandem/wire/host"
 )
 
 // commit is a group of parts whose write to the WAL is in flight.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
+	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/node/store"
-	"tandem/wire/proc"
 )
 
 // restartAfterFailure runs in place of the WAL loop after a failed write. Nothing more may be appended to the WAL,

@@ -3,10 +3,10 @@ package disk
 import (
 	"cmp"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard/space"
-	"tandem/wire/host"
 )
 
 // headerOnly is the number of blocks that a new segment needs if no batch is waiting for it.

@@ -6,11 +6,11 @@ import (
 	"sort"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
-	"tandem/wire/host"
 )
 
 // errNotInWAL means that the WAL does not have the first requested entry, usually because it was pruned.

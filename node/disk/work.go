@@ -3,10 +3,10 @@ package disk
 import (
 	"slices"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard/diskhealth"
-	"tandem/wire/host"
 )
 
 // maxGroupBytes is the soft limit of a group commit, which bounds the wait of the next commit.

@@ -4,12 +4,12 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/views"
 	"tandem/wire"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/links"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
-	"tandem/wire/host"
 	"tandem/wire/textapi"
 )
 

@@ -4,10 +4,10 @@ import (
 	"math"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/lease"
-	"tandem/wire/host"
 )
 
 // never is a time that the clock does not reach.

@@ -3,11 +3,11 @@ package leadership
 import (
 	"testing"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/shard/views"
-	"tandem/wire/host"
 )
 
 // Uniqueness depends on this order; see replica.Cluster.

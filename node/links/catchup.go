@@ -4,13 +4,13 @@ import (
 	"math"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/disk"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/space"
-	"tandem/wire/host"
 )
 
 const (

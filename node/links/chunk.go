@@ -3,11 +3,11 @@ package links
 import (
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // sendTimeout is how long a chunk may wait for room in the link's queue.

@@ -13,15 +13,15 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/host"
+	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire"
-	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 // lateConn is a connection whose first *late reads time out. Later reads return data.

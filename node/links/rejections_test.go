@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 // countedLines counts the lines of a log.

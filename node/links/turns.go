@@ -3,10 +3,10 @@ package links
 import (
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/replica"
-	"tandem/wire/host"
 )
 
 // turns decides which shard sends a peer the next chunk, when, and how large. It cycles through three states:

@@ -10,9 +10,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"tandem/internal/proc"
 	"tandem/node/store"
 	"tandem/shard"
-	"tandem/wire/proc"
 )
 
 // ErrCorrupt reports data that fails verification.

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/store"
@@ -22,7 +23,6 @@ import (
 	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/shard/views"
-	"tandem/wire/proc"
 )
 
 // Layout is the cluster layout that the tests use.

@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/internal/proc"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire"
-	"tandem/wire/proc"
 )
 
 // AcceptLoss holds the flags of "node accept-loss".

@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
-	"tandem/wire/host"
 )
 
 const (

@@ -3,10 +3,10 @@ package purge
 import (
 	"testing"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/replica"
-	"tandem/wire/host"
 )
 
 // On a slow network, every lease has ended by the time that it arrives (rule R107).

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/space"
-	"tandem/wire/host"
 )
 
 const (

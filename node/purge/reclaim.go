@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/shard/space"
-	"tandem/wire/host"
 )
 
 const (

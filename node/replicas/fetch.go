@@ -6,13 +6,13 @@ import (
 	"syscall"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/diskhealth"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // maxConcurrentReads limits the disk reads in flight, because each occupies an OS thread.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/links"
 	"tandem/node/nodetest"
@@ -15,7 +16,6 @@ import (
 	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // A snapshot's scan is opened only when its sending begins, not while it is queued. The snapshot that is being sent

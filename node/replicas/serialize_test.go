@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/startup"
@@ -11,7 +12,6 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
-	"tandem/wire/host"
 )
 
 // partsOf carries out an effect that writes to the disk, in nodetest.Layout, and returns its WAL parts.

@@ -3,12 +3,12 @@ package replicas
 import (
 	"slices"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
-	"tandem/wire/host"
 )
 
 // RunSnapshotStarts passes the beginning of each incoming snapshot on to its replica, and tells it whether the node can

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // Limits of one suffix frame. A takeover waits for the whole suffix, so frames are large and not paced.

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
@@ -13,7 +14,6 @@ import (
 	"tandem/shard/replica"
 	"tandem/shard/views"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // sealedIn is the epoch in which the tests fetch the suffix.

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/unique"
-	"tandem/wire/host"
 )
 
 const (

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/unique"
-	"tandem/wire/host"
 )
 
 // sweepInterval is the time between two checks for shards to sweep.

@@ -7,11 +7,11 @@ import (
 	"io"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard/replica"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 const (

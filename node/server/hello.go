@@ -7,12 +7,12 @@ import (
 	"net"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/admin"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/views"
 	"tandem/wire"
-	"tandem/wire/host"
 	"tandem/wire/peer"
 )
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/node/walk"
@@ -12,7 +13,6 @@ import (
 	"tandem/shard/search"
 	"tandem/shard/views"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // serveIndexSearch is like serveSearch, but examines only the users whom indexes propose, and in all shards of the

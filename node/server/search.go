@@ -5,13 +5,13 @@ import (
 	"errors"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/node/walk"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // searchTime is how long one search frame examines users. It is well below the time after which a gateway tries the

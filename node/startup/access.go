@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"tandem/internal/proc"
 	"tandem/node/store"
-	"tandem/wire/proc"
 )
 
 // errDenied reports a data directory that the process is not allowed to use. Waiting for the disk cannot help.

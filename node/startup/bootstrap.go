@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/host"
+	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/links"
@@ -13,9 +15,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/lag"
 	"tandem/shard/views"
-	"tandem/wire/host"
 	"tandem/wire/peer"
-	"tandem/wire/proc"
 )
 
 const (

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/disk"
 	"tandem/node/leadership"
@@ -17,7 +18,6 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
-	"tandem/wire/host"
 )
 
 // TestViewServicesAgree runs three view services on real disks. They bootstrap, elect a leader, commit decisions and

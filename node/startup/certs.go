@@ -1,10 +1,10 @@
 package startup
 
 import (
+	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
 )
 
 // LoadCerts loads the node's certificates, if any are configured. It warns if the node is reachable without TLS.

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard/views"
-	"tandem/wire/proc"
 )
 
 // ExitIncompatible is the exit code of a binary that does not support the cluster's protocol version. Restarting the

@@ -1,12 +1,12 @@
 package startup
 
 import (
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/disk"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
-	"tandem/wire/host"
 )
 
 // Loaded is the state that the loops start from.

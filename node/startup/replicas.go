@@ -5,12 +5,12 @@ import (
 	"fmt"
 	"slices"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
-	"tandem/wire/host"
 )
 
 // Replica is the stored state of a replica.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/disk"
 	"tandem/node/store"
@@ -11,7 +12,6 @@ import (
 	"tandem/shard"
 	"tandem/shard/space"
 	"tandem/shard/walcheck"
-	"tandem/wire/host"
 )
 
 // walContents is the result of reading the WAL.

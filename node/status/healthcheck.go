@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/proc"
 	"tandem/node/config"
 	"tandem/wire/certs"
-	"tandem/wire/proc"
 )
 
 // queryTimeout is generous, because a slow node that counts as unready holds up rollouts. Whoever runs the check can

@@ -12,10 +12,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard/readiness"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 

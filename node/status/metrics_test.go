@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // The error for an invalid listen address names the flag.

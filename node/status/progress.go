@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
-	"tandem/wire/host"
 )
 
 const (

@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/shard"
 	"tandem/shard/readiness"
 	"tandem/shard/replica"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 

@@ -3,12 +3,12 @@ package walk
 import (
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard/index"
 	"tandem/shard/replica"
 	"tandem/shard/views"
-	"tandem/wire/host"
 )
 
 const (

@@ -6,13 +6,13 @@ import (
 	"runtime"
 	"slices"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/search"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // yieldAfter is like yieldEvery, in turns or records.

@@ -5,12 +5,12 @@ import (
 	"runtime"
 	"unsafe"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // yieldEvery is how many bytes of users a search reads before it lets other goroutines run. A node may have only one

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/host"
+	"tandem/internal/textfile"
 	"tandem/shard"
-	"tandem/wire/host"
-	"tandem/wire/textfile"
 )
 
 // ErrFiles means that a certificate, key or revocation file is missing or malformed.

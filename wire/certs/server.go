@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/wire/textfile"
+	"tandem/internal/textfile"
 )
 
 // Server returns the TLS configuration for an HTTPS server, and starts a goroutine that reloads the certificate and key

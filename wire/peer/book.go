@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"tandem/internal/host"
 	"tandem/shard"
-	"tandem/wire/host"
 )
 
 // Book is an address book: it chooses the address at which to dial a node. A node can have two addresses: the one in

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/shard"
-	"tandem/wire/host"
 )
 
 func TestBookAlternatesAddressesAfterFailures(t *testing.T) {

@@ -7,10 +7,10 @@ import (
 	"net"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/host"
 )
 
 const readBufferSize = 64 << 10

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/ports"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/host"
 )
 
 // greetingOf returns the greeting of a node in a ring of three, without its store.

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // FirstGreeting returns the part of this process's greeting that follows from its settings. members must be in ring

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 func TestGreetingRoundTrips(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/ports"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
-	"tandem/wire/host"
 )
 
 // welcomeAll is a fake node that responds to every hello with a welcome and closes.

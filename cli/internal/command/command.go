@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/internal/proc"
 	"tandem/shard"
-	"tandem/wire/proc"
 )
 
 // Timeouts and intervals that all commands share.

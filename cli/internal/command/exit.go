@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"tandem/cli/backup/manifest"
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // Exit codes that several commands share.

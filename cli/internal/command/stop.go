@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 const (

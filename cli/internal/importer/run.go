@@ -16,8 +16,8 @@ import (
 	"tandem/cli/internal/lookup"
 	"tandem/cli/userfile"
 	"tandem/client/httpapi"
+	"tandem/internal/proc"
 	"tandem/internal/scratch"
-	"tandem/wire/proc"
 )
 
 // Flags are the flags of "tandem import", whose help describes them.

@@ -18,9 +18,9 @@ import (
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/proc"
 	"tandem/internal/shell"
 	"tandem/shard"
-	"tandem/wire/proc"
 )
 
 // digests has a count and checksum of the users in each part of a shard. A restore uses them to compare the cluster

@@ -9,8 +9,8 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/internal/shell"
+	"tandem/internal/textfile"
 	"tandem/shard"
-	"tandem/wire/textfile"
 )
 
 // selectedIDs returns the ids of --id and --ids-from, sorted and without repeats, or nil if neither flag is given. A

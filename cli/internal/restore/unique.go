@@ -16,9 +16,9 @@ import (
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/proc"
 	"tandem/internal/shell"
 	"tandem/shard"
-	"tandem/wire/proc"
 )
 
 // countYielded adds the users of a finished batch that were created without some unique values to the result.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/ports"
+	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/proc"
 )
 
 // ClockOffset is how far the clock of the fake nodes is ahead of this machine's.

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
-	"tandem/wire/host"
 )
 
 // Store holds the data that all fake nodes of a cluster share.

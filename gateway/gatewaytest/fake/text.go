@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"tandem/internal/proc"
 	"tandem/shard"
-	"tandem/wire/proc"
 	"tandem/wire/textapi"
 )
 

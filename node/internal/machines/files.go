@@ -11,8 +11,8 @@ import (
 	"slices"
 	"text/template"
 
+	"tandem/internal/textfile"
 	"tandem/wire/certs"
-	"tandem/wire/textfile"
 )
 
 // settings defines a template for each generated file, named after its path.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/wire/proc"
+	"tandem/internal/proc"
 )
 
 // What a machine can do besides running its node.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"tandem/wire/host"
+	"tandem/internal/host"
 )
 
 // ErrSettings is wrapped by every error for an invalid setting.

@@ -18,7 +18,7 @@ import (
 	"github.com/alecthomas/kong"
 	"sigs.k8s.io/yaml"
 
-	"tandem/wire/textfile"
+	"tandem/internal/textfile"
 )
 
 // FileSettings are the flags for a configuration file. A program that embeds them must pass ReadFile to kong.

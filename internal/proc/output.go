@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/internal/ndjson"
-	"tandem/wire/host"
 )
 
 // Output is a log writer that never blocks on the log's reader. A line that cannot be queued or written is dropped and
