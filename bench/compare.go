@@ -13,7 +13,7 @@ import (
 	"tandem/bench/report"
 	"tandem/bench/rig"
 	"tandem/bench/target"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 const maxRounds = 1000

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tandem/bench/rig"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // clusterCommand is "bench cluster": it starts a local cluster.

@@ -12,8 +12,8 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
 	"tandem/client/httpapi"
+	"tandem/internal/dev"
 )
 
 // privateCommand is "bench private": it measures what leaving private attributes out costs.

@@ -17,7 +17,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/shard"
 )
 

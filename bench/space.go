@@ -17,7 +17,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // spaceCommand is "bench space": it measures the disk usage per user.

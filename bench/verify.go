@@ -8,7 +8,7 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/rig"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // localNodes lists the default addresses of a local cluster.

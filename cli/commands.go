@@ -12,9 +12,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"tandem/cli/dev"
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
+	"tandem/internal/dev"
 	"tandem/internal/proc"
 )
 

@@ -11,7 +11,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/report"
 	"tandem/bench/rig"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 func TestSoleCopyTrialsRunInSeparateRounds(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/report"
 	"tandem/bench/rig"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/shard"
 )
 

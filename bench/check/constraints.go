@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/bench/load"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/shard"
 	"tandem/shard/unique"
 	"tandem/wire/textapi"

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/internal/proc"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 func TestThrottleTakesTurnsAndEndsReleased(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/node/wal"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/internal/host"
 )
 

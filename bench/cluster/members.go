@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/internal/proc"
 	"tandem/wire/textapi"
 )

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/internal/shell"
 )
 

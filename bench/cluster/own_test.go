@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 func TestResetDirDeletesOnlyWhatBenchCreated(t *testing.T) {

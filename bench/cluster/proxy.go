@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/internal/host"
 )
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // ErrFault marks errors about a fault that cannot be parsed or injected.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 var errNotInSync = errors.New("the cluster did not get back in sync")

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/internal/host"
 )
 

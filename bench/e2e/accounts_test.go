@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // addAccounts creates user-000 and so on. User i has i logins, is newer than those before it, and has the free plan if

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cli/dev"
 	"tandem/gateway/api"
+	"tandem/internal/dev"
 	"tandem/shard"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/cli/backup/manifest"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // tandemCommand returns a command of the tool tandem that uses the cluster.

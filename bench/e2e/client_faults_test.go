@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/cli/dev"
 	"tandem/client"
+	"tandem/internal/dev"
 )
 
 // keepCounting has several callers increment a user each, until the returned function is called. An increment is

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // benchCluster returns the command line of bench cluster for a plan.

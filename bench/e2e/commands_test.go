@@ -18,7 +18,7 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/cluster"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // runBench runs the bench binary and returns its exit code and output.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"tandem/cli/dev"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/dev"
 	"tandem/wire"
 )
 

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tandem/bench/workload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // smallDisk is the size of the file system that the node fills.

@@ -13,7 +13,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/fault"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/shard/readiness"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tandem/bench/cluster"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // TestThreeNodesHealUnderTLS lets a node die twice. It returns the first time, and is replaced the second time.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/wire"
 )
 

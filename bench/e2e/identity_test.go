@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // relaunchWith relaunches process i of the plan with additional flags.

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // deployDir is the directory with the files for systemd, Kubernetes, proxies, Prometheus and Grafana.

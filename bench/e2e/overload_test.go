@@ -11,7 +11,7 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/httpload"
 	"tandem/bench/overload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // TestOverloadOnItsOwnCluster checks the reports, not the verdict, which depends on the machine.

@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tandem/cli/backup/manifest"
-	"tandem/cli/dev"
 	"tandem/client"
 	"tandem/gateway/api"
 	"tandem/gateway/kafka"
+	"tandem/internal/dev"
 )
 
 // shows returns a function that reads the marked user at an address.

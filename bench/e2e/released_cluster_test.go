@@ -16,8 +16,8 @@ import (
 
 	"tandem/bench/rig"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
 	"tandem/gateway/gatewaytest"
+	"tandem/internal/dev"
 	"tandem/shard"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // The release's binaries write the files of these tests each time, because they contain keys and depend on the date.

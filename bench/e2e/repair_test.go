@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/shard"
 )
 

@@ -25,8 +25,8 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
 	"tandem/gateway/gatewaytest"
+	"tandem/internal/dev"
 	"tandem/shard"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/report"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // started is a running bench process.

@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tandem/bench/check"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // standIns returns a directory with a node and a gateway that are the same shell script.

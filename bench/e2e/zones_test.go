@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 func TestAZoneIsLostAndDrained(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/load"
 	"tandem/bench/rig"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/wire/textapi"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 func TestUnreadableUsersAreCounted(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/rig"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/wire/textapi"
 )
 

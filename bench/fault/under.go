@@ -11,7 +11,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/rig"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/wire/textapi"
 )
 

@@ -17,9 +17,9 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/dev"
 )
 
 // uniqueCommand is "bench index unique".

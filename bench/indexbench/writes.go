@@ -14,7 +14,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // writesCommand is "bench index writes".

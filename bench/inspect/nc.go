@@ -12,7 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"tandem/bench/inspect/frametext"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/internal/shell"
 	"tandem/wire"
 )

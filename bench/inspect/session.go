@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/bench/inspect/frametext"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/internal/host"
 	"tandem/internal/proc"
 	"tandem/shard"

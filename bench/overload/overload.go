@@ -26,7 +26,7 @@ import (
 	"tandem/bench/report"
 	"tandem/bench/rig"
 	"tandem/bench/target"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/shard"
 )
 

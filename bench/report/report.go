@@ -15,7 +15,7 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/load"
 	"tandem/bench/rig"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // Report is the result of a run, as stored in report.json. Durations are in nanoseconds. Points in time are relative

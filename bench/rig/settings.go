@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/shard"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/internal/host"
 )
 

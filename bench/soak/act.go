@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/internal/proc"
 	"tandem/wire/textapi"
 )

@@ -21,9 +21,9 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/rig"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/dev"
 	"tandem/internal/proc"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 	"tandem/shard"
 )
 

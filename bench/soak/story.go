@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/cli/dev"
+	"tandem/internal/dev"
 )
 
 // story is all that a seed decides about a round of a drill.

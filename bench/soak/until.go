@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/cli/dev"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/dev"
 	"tandem/shard"
 	"tandem/wire/textapi"
 )

@@ -15,9 +15,9 @@ import (
 
 	"tandem/bench/rig"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
 	"tandem/client"
 	"tandem/gateway/api"
+	"tandem/internal/dev"
 )
 
 // DirectScheme starts the URL of a cluster's nodes, for the direct transport of package client.
