@@ -6,8 +6,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	"tandem/aggregator"
 	"tandem/cli/internal/command"
-	"tandem/gateway/aggregator"
 	"tandem/gateway/api"
 	"tandem/internal/proc"
 )

@@ -10,7 +10,7 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/cli/sink"
 	"tandem/client/httpapi"
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 	"tandem/internal/proc"
 )
 

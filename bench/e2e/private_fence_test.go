@@ -17,8 +17,8 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/client"
 	"tandem/gateway/api"
-	"tandem/gateway/kafka"
 	"tandem/internal/dev"
+	"tandem/internal/kafka"
 )
 
 // shows returns a function that reads the marked user at an address.

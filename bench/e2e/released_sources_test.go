@@ -22,10 +22,14 @@ import (
 var publicName = regexp.MustCompile(`^(?:tandem_[a-z_]+[a-z]|TANDEM_[A-Z_]+[A-Z])$`)
 
 // programOf maps a directory to the name under which its literals are listed. The gateway's binary includes the command
-// line and its client, and wire/textapi declares the JSON that a node prints.
-var programOf = map[string]string{"node": "node", "gateway": "gateway", "cli": "gateway", "client": "gateway",
-	"bench": "bench", "wire": "wire", "internal/proc": "wire", "internal/dev": "gateway",
-	"wire/textapi": "node"}
+// line, its client and the aggregator, and wire/textapi declares the JSON that a node prints.
+var programOf = map[string]string{
+	"node": "node", "wire/textapi": "node",
+	"gateway": "gateway", "cli": "gateway", "client": "gateway", "aggregator": "gateway", "internal/dev": "gateway",
+	"internal/kafka": "gateway",
+	"wire":           "wire", "internal/proc": "wire",
+	"bench": "bench",
+}
 
 // surveySources returns what only the sources show: the exported names of the public packages, and the JSON fields,
 // metrics and variables that a healthy cluster may not show.

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tandem/gateway/api"
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 )
 
 // The topic has a copy of the users and then every write, also those made while the sink was dead.

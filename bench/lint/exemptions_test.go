@@ -35,7 +35,7 @@ func exemptions() []string {
 // checkExemptions reports exempt packages in the gateway or the node, other than their subcommands, and packages that
 // are marked as tools although the aggregator or the client uses them.
 func checkExemptions(packages []sourcePackage) (found []finding) {
-	forbidden := map[string]func(string) bool{"gateway": isExempt, "node": isExempt, "gateway/aggregator": isTool,
+	forbidden := map[string]func(string) bool{"gateway": isExempt, "node": isExempt, "aggregator": isTool,
 		"client": isTool}
 	for _, p := range packages {
 		if forbidden[p.name] == nil {
@@ -128,8 +128,8 @@ func TestRequestPathsGetNoExemption(t *testing.T) {
 		{"gateway", "client/httpapi", 1},
 		{"node", "node/migrate", 1},
 		{"node", "wire/peer", 1},
-		{"gateway/aggregator", "gateway/kafka", 0},
-		{"gateway/aggregator", "cli/progress", 1},
+		{"aggregator", "internal/kafka", 0},
+		{"aggregator", "cli/progress", 1},
 	} {
 		l := newLoader(nil)
 		packages := []sourcePackage{

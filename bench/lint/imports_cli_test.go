@@ -50,10 +50,10 @@ var cliRows = map[string]row{
 		"shard/index", "gateway/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...", "cli/moment",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
-		"shard/attributes", "gateway/aggregator", "gateway/kafka", "cli/sink", "internal/dev",
+		"shard/attributes", "aggregator", "internal/kafka", "cli/sink", "internal/dev",
 		"internal/...", "cli/internal/...")},
 	"internal/dev": {tool: true, imports: []string{"shard", "internal/host", "internal/proc", "wire/textapi", "gateway/api", "client/httpapi",
 		"shard/index", "internal/shell"}},
 	"cli/tandem": {tool: true, imports: []string{"cli"}},
-	"cli/sink":   {tool: true, imports: []string{"internal/proc", "gateway/api", "client/httpapi", "gateway/kafka", "cli/progress"}},
+	"cli/sink":   {tool: true, imports: []string{"internal/proc", "gateway/api", "client/httpapi", "internal/kafka", "cli/progress"}},
 }

@@ -18,14 +18,15 @@ var gatewayRows = map[string]row{
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/auth", "gateway/admission",
 		"gateway/front", "gateway/router", "gateway/admin", "gateway/forward", "internal/ndjson")},
 
-	"gateway/aggregator": {imports: with(gatewayBase, "gateway/api", "client/httpapi", "gateway/forward",
-		"gateway/kafka", "gateway/metrics", "gateway/aggregator/...")},
-	"gateway/aggregator/fold": {pure: true, imports: []string{"shard", "shard/feed"}},
-	"gateway/aggregator/snapshot": {perPackage: "the aggregator's snapshots", imports: []string{"wire", "gateway/api",
-		"gateway/kafka", "gateway/aggregator/fold", "internal/unpack"}},
-	"gateway/forward": {imports: with(gatewayBase, "gateway/api", "gateway/aggregator/fold")},
+	"aggregator": {imports: with(gatewayBase, "gateway/api", "client/httpapi", "gateway/forward",
+		"gateway/front", "internal/kafka", "gateway/metrics", "aggregator/...")},
+	"aggregator/fold": {pure: true, imports: []string{"shard", "shard/feed"}},
+	"aggregator/snapshot": {perPackage: "the aggregator's snapshots", imports: []string{"wire", "gateway/api",
+		"internal/kafka", "aggregator/fold", "internal/unpack"}},
+	"gateway/forward": {imports: with(gatewayBase, "gateway/api", "aggregator/fold")},
 
-	"gateway/kafka":            {perPackage: "Kafka", imports: []string{"internal/textfile"}},
+	"internal/kafka": {perPackage: "Kafka", imports: []string{"internal/textfile"}},
+
 	"gateway/gatewaytest":      {tool: true, imports: []string{"gateway/api", "gateway/router", "gateway/gatewaytest/fake"}},
 	"gateway/gatewaytest/fake": {imports: with(gatewayBase, "gateway/gatewaytest/ports")},
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"tandem/gateway/api"
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 )
 
 // The consumer follows the manual. It reads one partition after another, so that a reset comes after the new copy in

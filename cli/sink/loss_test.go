@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 )
 
 // withoutTopicIDs is a Kafka release that does not show that a topic was created again. kfake cannot cut a partition,

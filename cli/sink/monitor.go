@@ -16,7 +16,7 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 	"tandem/internal/proc"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 )
 
 // PositionSuffix is appended to the topic's name to name the compacted topic that stores the sink's position.

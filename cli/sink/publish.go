@@ -15,7 +15,7 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 )
 
 const (

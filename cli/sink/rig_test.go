@@ -20,7 +20,7 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/ports"
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 )
 
 // script is a gateway whose feed is a fixed list of lines. A token is the number of lines before its checkpoint.

@@ -13,7 +13,7 @@ import (
 
 	terminal "tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 )
 
 // minSession is the min time between the starts of two sessions.

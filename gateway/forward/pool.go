@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"tandem/gateway/aggregator/fold"
+	"tandem/aggregator/fold"
 	"tandem/gateway/api"
 	"tandem/wire/certs"
 )

@@ -17,9 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tandem/gateway/aggregator/fold"
+	"tandem/aggregator/fold"
 	"tandem/gateway/api"
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 	"tandem/shard"
 	"tandem/shard/feed"
 )

@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"time"
 
-	"tandem/gateway/aggregator/fold"
-	"tandem/gateway/aggregator/snapshot"
+	"tandem/aggregator/fold"
+	"tandem/aggregator/snapshot"
 	"tandem/wire/certs"
 )
 

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
+	"tandem/aggregator/fold"
 	"tandem/client/httpapi"
-	"tandem/gateway/aggregator/fold"
 	"tandem/gateway/api"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"tandem/gateway/aggregator/fold"
+	"tandem/aggregator/fold"
 	"tandem/internal/unpack"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tandem/gateway/aggregator/fold"
-	"tandem/gateway/kafka"
+	"tandem/aggregator/fold"
+	"tandem/internal/kafka"
 )
 
 const flushRecords = 10_000 // how many records may be buffered

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"tandem/gateway/aggregator/fold"
-	"tandem/gateway/aggregator/snapshot"
+	"tandem/aggregator/fold"
+	"tandem/aggregator/snapshot"
 	"tandem/gateway/api"
 	"tandem/shard"
 )

@@ -10,9 +10,9 @@ import (
 	"net/http"
 	"time"
 
+	"tandem/aggregator/fold"
+	"tandem/aggregator/snapshot"
 	"tandem/client/httpapi"
-	"tandem/gateway/aggregator/fold"
-	"tandem/gateway/aggregator/snapshot"
 	"tandem/gateway/api"
 	"tandem/gateway/forward"
 	"tandem/gateway/front"

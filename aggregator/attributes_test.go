@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/aggregator/fold"
+	"tandem/aggregator/fold"
 	"tandem/gateway/api"
 	"tandem/wire"
 )

@@ -5,7 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"tandem/gateway/aggregator/fold"
+	"tandem/aggregator/fold"
 )
 
 type metrics struct {

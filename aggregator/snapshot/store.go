@@ -1,6 +1,6 @@
 package snapshot
 
-import "tandem/gateway/aggregator/fold"
+import "tandem/aggregator/fold"
 
 // Store is an open snapshot store. Position, Users and Digests are what it contained when it was opened. Its goroutine
 // saves each snapshot that is sent to Snapshots, and responds on Results. Closing Snapshots closes the store, and then

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
+	"tandem/aggregator/fold"
 	"tandem/client/httpapi"
-	"tandem/gateway/aggregator/fold"
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 	"tandem/internal/proc"
 	"tandem/wire/certs"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"tandem/gateway/aggregator/fold"
+	"tandem/aggregator/fold"
 	"tandem/gateway/api"
 	"tandem/gateway/forward"
 	"tandem/shard"

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"tandem/gateway/aggregator/fold"
-	"tandem/gateway/kafka"
+	"tandem/aggregator/fold"
+	"tandem/internal/kafka"
 )
 
 // brokers is an imitation of Kafka, for the topic Users.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"tandem/gateway/aggregator/fold"
+	"tandem/aggregator/fold"
 )
 
 // FileName is the name of the snapshot file in its directory.
