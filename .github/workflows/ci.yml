@@ -14,11 +14,16 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  all:
+  checks:
+    strategy:
+      fail-fast: false
+      matrix:
+        # The part "containers" is the last job.
+        part: [lint, unit, race, e2e, chaos, upgrade, simulator, fuzz, peers]
     # The released commits, which the rolling upgrade needs, build only on Debian 12.
     runs-on: ubuntu-24.04
     container: debian:bookworm
-    timeout-minutes: 90
+    timeout-minutes: 45
     defaults:
       run:
         shell: bash
@@ -36,8 +41,7 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - name: All checks
-        run: .ci/run
+      - run: .ci/run ${{ matrix.part }}
 
   newest-go:
     # The other jobs use the oldest Go that go.mod allows.
