@@ -69,7 +69,7 @@ func TestAReturningLeaderProvesALossUntilAnOperatorDecides(t *testing.T) {
 	copies, _ := filepath.Glob(filepath.Join(c.plan.Dir, "db-*", "dropped-*-lost-writes-*"))
 
 	for _, dir := range copies {
-		c.awaitAdvice("DEGRADED", "`tandem-node export "+dir+" FILE`", "`tandem-node forget "+dir+"`")
+		c.awaitAdvice("DEGRADED", "`tandem-node export '"+dir+"' FILE`", "`tandem-node forget '"+dir+"'`")
 		file := filepath.Join(t.TempDir(), "users.ndjson")
 		nodeCommand(t, []string{"export", dir, file}, 0, "wrote")
 		c.mustTandem("import", file, "--on-conflict", "skip")

@@ -94,9 +94,9 @@ func trimCells(r reading, h header, line int, cells []codec.Cell) []codec.Cell {
 		}
 
 		field := slices.Index(h.Columns[:fields.Base], column)
-		what, padded, bare := "", cell.Text, trimmed
+		what, shown := "", cell.Text
 		if field < 0 || strings.HasPrefix(trimmed, "{") { // an attribute may be private
-			what, padded, bare = "the value of ", titleOf(h, column), titleOf(h, column)
+			what, shown = "the value of ", titleOf(h, column)
 		}
 
 		switch {
@@ -106,14 +106,14 @@ func trimCells(r reading, h header, line int, cells []codec.Cell) []codec.Cell {
 			continue // a spreadsheet drops the quotes that protect the spaces
 		case cell.Quoted || h.mayBeExport && strings.TrimLeftFunc(cell.Text, unicode.IsSpace) == cell.Text:
 			if field == fields.Email && what == "" {
-				note(r, noteEmailSpaces, line, padded)
+				note(r, noteEmailSpaces, line, shown)
 			} else {
-				note(r, noteSpacesKept, line, what, padded)
+				note(r, noteSpacesKept, line, what, shown)
 			}
 			continue
 		default:
 			note(r, "line %d: removed the spaces around %s%.60q, and around any later values like it; "+
-				"put a value in quotes to keep its spaces", line, what, bare)
+				"put a value in quotes to keep its spaces", line, what, strings.TrimSpace(shown))
 		}
 		cells[column].Text = trimmed
 	}

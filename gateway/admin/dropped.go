@@ -27,7 +27,7 @@ func lostWriteFindings(status textapi.Status) (findings []api.Finding) {
 		action := fmt.Sprintf("on %s, run `tandem-node export %s FILE`; review the file, bring missing users "+
 			"back with `tandem import FILE --on-conflict skip`, and repeat lost updates and deletes; then run "+
 			"`tandem-node forget %[2]s`",
-			status.Node, shell.Word(c.Path))
+			status.Node, shell.Quote(c.Path))
 		findings = append(findings, degraded(what, action))
 	}
 

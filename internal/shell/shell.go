@@ -18,7 +18,8 @@ func Word(text string) string {
 	return Quote(text)
 }
 
-// Quote returns a text in single quotes. Backslashes go outside them, because fish reads escapes within them.
-func Quote(text string) string {
-	return "'" + strings.NewReplacer(`'`, `'\''`, `\`, `'\\'`).Replace(text) + "'"
-}
+// escapes puts backslashes outside the quotes, like apostrophes, because fish reads escapes within them.
+var escapes = strings.NewReplacer(`'`, `'\''`, `\`, `'\\'`)
+
+// Quote returns a text in single quotes.
+func Quote(text string) string { return "'" + escapes.Replace(text) + "'" }
