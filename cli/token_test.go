@@ -5,24 +5,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"strings"
 	"testing"
+
+	"tandem/gateway/gatewaytest"
 )
-
-// pipeWith returns the path of a pipe that has a text in it, as the shell's <(command) does.
-func pipeWith(t *testing.T, text string) string {
-	t.Helper()
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { r.Close() })
-	fmt.Fprint(w, text)
-	w.Close()
-
-	return fmt.Sprint("/dev/fd/", r.Fd())
-}
 
 // A write by filter sends its requests through the second client that it makes.
 func TestEveryClientOfACommandGetsThePipedTokenAndCA(t *testing.T) {
@@ -36,7 +23,7 @@ func TestEveryClientOfACommandGetsThePipedTokenAndCA(t *testing.T) {
 
 	var said strings.Builder
 	Run([]string{"user", "delete", "--filter", "group = 7", "--yes", "--gateway", gateway.URL,
-		"--token-file", pipeWith(t, "piped\n"), "--ca", pipeWith(t, string(ca))}, nil, &said, &said)
+		"--token-file", gatewaytest.Pipe(t, "piped\n"), "--ca", gatewaytest.Pipe(t, string(ca))}, nil, &said, &said)
 
 	if !strings.Contains(said.String(), "got (Bearer piped)") {
 		t.Errorf("the gateway did not get the token: %s", &said)

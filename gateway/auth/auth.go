@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tandem/internal/host"
+	"tandem/wire/textfile"
 )
 
 // Token is an authenticated identity, from the token file or a JWT.
@@ -60,7 +61,8 @@ func Open(c Config, hasKeys chan struct{}, log *slog.Logger) (Lookup, error) {
 			log.Warn("--jwt-jwks is not an https URL: anyone on the network path can substitute keys and forge JWTs")
 		}
 
-		set, err := parseKeys(readKeys(c.JWTKeys))
+		pipes := textfile.ReadPipes(c.JWTKeys)
+		set, err := parseKeys(readKeys(c.JWTKeys, pipes))
 		if err != nil && !isURL(c.JWTKeys) {
 			return nil, fmt.Errorf("%s: %w", c.JWTKeys, err)
 		}
@@ -72,7 +74,7 @@ func Open(c Config, hasKeys chan struct{}, log *slog.Logger) (Lookup, error) {
 		// Start even if the key server is unreachable, because it may come back soon. Until it does, only the tokens in
 		// the token file are accepted.
 		keys := newKeySource(set)
-		go watchKeys(c.JWTKeys, err, keys, hasKeys, log)
+		go watchKeys(c.JWTKeys, pipes, err, keys, hasKeys, log)
 		verifyJWT = newJWTLookup(c, keys, log)
 	}
 

@@ -44,9 +44,9 @@ type keySet struct {
 type jwk struct{ Kty, Kid, Use, Alg, Crv, N, E, X, Y string }
 
 // readKeys reads a JWK Set from a file or URL.
-func readKeys(source string) ([]byte, error) {
+func readKeys(source string, pipes textfile.Pipes) ([]byte, error) {
 	if !isURL(source) {
-		return textfile.Read(source)
+		return textfile.Read(source, pipes)
 	}
 
 	client := http.Client{Timeout: fetchTimeout, CheckRedirect: checkRedirect}

@@ -109,6 +109,25 @@ func TestKeysFromURL(t *testing.T) {
 	}
 }
 
+func TestPipedKeysAreNotReadAgain(t *testing.T) {
+	key, set := signer(t, "k1")
+	log, logged := gatewaytest.Log(t)
+	find, err := Open(Config{JWTKeys: gatewaytest.Pipe(t, set), JWTAudience: "tandem", JWTRoles: "roles"},
+		make(chan struct{}), log)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, id := range []string{"k2", "k3", "k1"} { // an unknown key waits for a reload
+		if _, err := find(issue(t, key, id, jwt.SigningMethodES256, nil)); (err == nil) != (id == "k1") {
+			t.Errorf("%s: got the error %v", id, err)
+		}
+	}
+	if text := logged(); strings.Contains(text, "cannot load") {
+		t.Errorf("got the log %q", text)
+	}
+}
+
 // A key of an unknown type is skipped, and a set without usable keys is an error.
 func TestParseKeys(t *testing.T) {
 	key, set := signer(t, "k1")

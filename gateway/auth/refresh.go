@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/internal/host"
+	"tandem/wire/textfile"
 )
 
 const (
@@ -58,7 +59,8 @@ func awaitFetch(keys keySource, seen *fetched, deadline time.Time) bool {
 //
 // err is the result of the initial load. If that load failed, the gateway is not ready, so the loop retries more often
 // until a load succeeds, and then closes hasKeys.
-func watchKeys(source string, err error, keys keySource, hasKeys chan struct{}, log *slog.Logger) {
+func watchKeys(source string, pipes textfile.Pipes, err error, keys keySource, hasKeys chan struct{},
+	log *slog.Logger) {
 	loaded := err == nil
 	lastError := ""
 
@@ -87,7 +89,7 @@ func watchKeys(source string, err error, keys keySource, hasKeys chan struct{}, 
 
 		previous := keys.current.Load()
 		next := fetched{began: time.Now(), replaced: make(chan struct{})}
-		next.keySet, err = parseKeys(readKeys(source))
+		next.keySet, err = parseKeys(readKeys(source, pipes))
 		if err != nil {
 			next.keySet = previous.keySet
 		}

@@ -25,7 +25,7 @@ var (
 // pollInterval is how often the token file and a JWT key file are read.
 const pollInterval = time.Second
 
-// openTokens loads the token file, if there is one, and starts watching it.
+// openTokens loads the token file, if there is one, and starts watching it unless it is a pipe.
 func openTokens(path string, log *slog.Logger) (*atomic.Pointer[tokens], error) {
 	current := new(atomic.Pointer[tokens])
 	if path == "" {
@@ -44,13 +44,19 @@ func openTokens(path string, log *slog.Logger) (*atomic.Pointer[tokens], error) 
 	}
 
 	current.Store(&all)
-	go watchTokens(path, string(text), current, log)
+	if !textfile.IsPipe(path) { // a second read would find it empty, and revoke every token
+		go watchTokens(path, string(text), current, log)
+	}
 
 	return current, nil
 }
 
 // IsUsable reports whether a token file can be loaded. If not, the previous tokens stay valid, and a restart fails.
 func IsUsable(path string) bool {
+	if textfile.IsPipe(path) {
+		return true // it was loaded at the start
+	}
+
 	text, err := textfile.Read(path)
 	if err == nil {
 		_, err = parseTokens(string(text))

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"tandem/gateway/gatewaytest"
 )
 
 // hashed returns a token as the token file stores it.
@@ -120,6 +122,21 @@ func TestAStreamEndsWithItsPrivatePermission(t *testing.T) {
 			if stream.Err() != want {
 				t.Errorf("%s: %v", now, stream.Err())
 			}
+		}
+	})
+}
+
+func TestPipedTokensStayValid(t *testing.T) {
+	path := gatewaytest.Pipe(t, hashed("w")+" write shop\n")
+	synctest.Test(t, func(t *testing.T) {
+		find, err := Open(Config{Tokens: path}, nil, slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		time.Sleep(10 * pollInterval)
+		if _, err := find("w"); err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -17,8 +17,15 @@ import (
 const maxBytes = 64 << 20
 
 // Read returns the text of a file in UTF-8, with LF line endings and without byte order marks. It converts UTF-16 and
-// UTF-32, and leaves the bytes of other encodings as they are. Errors name the file.
-func Read(path string) ([]byte, error) {
+// UTF-32, and leaves the bytes of other encodings as they are. Errors name the file. If the file is in one of the
+// results of ReadPipes, Read returns what was read then.
+func Read(path string, earlier ...Pipes) ([]byte, error) {
+	for _, pipes := range earlier {
+		if pipe, found := pipes[path]; found {
+			return pipe.text, pipe.err
+		}
+	}
+
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err

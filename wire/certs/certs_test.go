@@ -265,7 +265,7 @@ func TestHalfWrittenFilesAreIgnored(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	loaded, err := readFiles(paths)
+	loaded, err := readFiles(paths, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -279,7 +279,7 @@ func TestHalfWrittenFilesAreIgnored(t *testing.T) {
 			put(t, dir, CAName, append(append([]byte(nil), next.Cert...), ca.Cert...))
 		}
 
-		files, err := readFiles(paths)
+		files, err := readFiles(paths, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -63,10 +63,10 @@ func Check(s Settings) error {
 }
 
 // readFiles reads the files at the paths filled in by resolvePaths. The revocation file is optional.
-func readFiles(paths Settings) (contents, error) {
-	ca, caErr := textfile.Read(paths.TLSCA)
-	cert, certErr := textfile.Read(paths.TLSCert)
-	key, keyErr := textfile.Read(paths.TLSKey)
+func readFiles(paths Settings, pipes textfile.Pipes) (contents, error) {
+	ca, caErr := textfile.Read(paths.TLSCA, pipes)
+	cert, certErr := textfile.Read(paths.TLSCert, pipes)
+	key, keyErr := textfile.Read(paths.TLSKey, pipes)
 	if err := cmp.Or(caErr, certErr, keyErr); err != nil {
 		return contents{}, fmt.Errorf("%w: %w", ErrFiles, err)
 	}
@@ -76,7 +76,7 @@ func readFiles(paths Settings) (contents, error) {
 		return files, nil
 	}
 
-	revoked, err := textfile.Read(paths.TLSRevoked)
+	revoked, err := textfile.Read(paths.TLSRevoked, pipes)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return contents{}, fmt.Errorf("%w: %w", ErrFiles, err)
 	}

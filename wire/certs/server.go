@@ -16,14 +16,15 @@ import (
 // Server returns the TLS configuration for an HTTPS server, and starts a goroutine that reloads the certificate and key
 // when the files change. Existing connections keep the old certificate. Errors wrap ErrFiles.
 func Server(certFile, keyFile string, log *slog.Logger) (*tls.Config, error) {
-	pair, text, err := loadKeyPair(certFile, keyFile)
+	pipes := textfile.ReadPipes(certFile, keyFile)
+	pair, text, err := loadKeyPair(certFile, keyFile, pipes)
 	if err != nil {
 		return nil, err
 	}
 
 	current := &atomic.Pointer[tls.Certificate]{}
 	current.Store(pair)
-	go watchKeyPair(current, certFile, keyFile, text, log)
+	go watchKeyPair(current, certFile, keyFile, pipes, text, log)
 
 	return &tls.Config{
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return current.Load(), nil },
@@ -34,9 +35,9 @@ func Server(certFile, keyFile string, log *slog.Logger) (*tls.Config, error) {
 
 // loadKeyPair loads a certificate and its key. Even on error it returns the bytes of both files, so that the caller can
 // detect changes.
-func loadKeyPair(certFile, keyFile string) (*tls.Certificate, []byte, error) {
-	cert, certErr := textfile.Read(certFile)
-	key, keyErr := textfile.Read(keyFile)
+func loadKeyPair(certFile, keyFile string, pipes textfile.Pipes) (*tls.Certificate, []byte, error) {
+	cert, certErr := textfile.Read(certFile, pipes)
+	key, keyErr := textfile.Read(keyFile, pipes)
 	text := slices.Concat(cert, key)
 	if err := errors.Join(certErr, keyErr); err != nil {
 		return nil, text, fmt.Errorf("%w: %s and %s: %w", ErrFiles, certFile, keyFile, err)
@@ -52,13 +53,14 @@ func loadKeyPair(certFile, keyFile string) (*tls.Certificate, []byte, error) {
 // watchKeyPair reloads the HTTPS certificate when its files change, and warns before the certificate expires. It
 // reloads only after two consecutive polls read the same bytes, because a half-written file may lack the intermediate
 // certificates.
-func watchKeyPair(current *atomic.Pointer[tls.Certificate], certFile, keyFile string, loaded []byte, log *slog.Logger) {
+func watchKeyPair(current *atomic.Pointer[tls.Certificate], certFile, keyFile string, pipes textfile.Pipes,
+	loaded []byte, log *slog.Logger) {
 	previous := loaded // what the previous poll read
 	lastError := ""    // the error logged last, so that it is not logged on every poll
 	var warned time.Time
 
 	for range time.Tick(pollInterval) {
-		pair, text, err := loadKeyPair(certFile, keyFile)
+		pair, text, err := loadKeyPair(certFile, keyFile, pipes)
 		settled := bytes.Equal(text, previous)
 		previous = text
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tandem/shard"
+	"tandem/wire/textfile"
 )
 
 const (
@@ -54,7 +55,8 @@ func Start(settings Settings, want shard.Identity, log *slog.Logger) (Source, er
 	if err != nil {
 		return Source{}, err
 	}
-	files, err := readFiles(paths)
+	pipes := textfile.ReadPipes(paths.TLSCA, paths.TLSCert, paths.TLSKey, paths.TLSRevoked)
+	files, err := readFiles(paths, pipes)
 	if err != nil {
 		return Source{}, err
 	}
@@ -71,7 +73,7 @@ func Start(settings Settings, want shard.Identity, log *slog.Logger) (Source, er
 		clients: &atomic.Pointer[map[string]time.Time]{}, stopped: make(chan struct{})}
 	s.clients.Store(&map[string]time.Time{})
 	s.current.Store(&credentials)
-	go watch(s, paths, want, files, log)
+	go watch(s, paths, pipes, want, files, log)
 	return s, nil
 }
 
@@ -84,7 +86,7 @@ func Stop(s Source) {
 
 // watch reloads the credentials when their files change. If the new files are unusable, the current credentials stay in
 // effect. It also tracks the open connections, and closes those whose peer certificate is no longer valid.
-func watch(s Source, paths Settings, want shard.Identity, loaded contents, log *slog.Logger) {
+func watch(s Source, paths Settings, pipes textfile.Pipes, want shard.Identity, loaded contents, log *slog.Logger) {
 	conns := map[Conn]connEvent{}
 	previous := loaded // what the previous poll read
 	lastError := ""    // the error logged last, so that it is not logged on every poll
@@ -110,7 +112,7 @@ func watch(s Source, paths Settings, want shard.Identity, loaded contents, log *
 		case <-ticker.C:
 		}
 
-		files, err := readFiles(paths)
+		files, err := readFiles(paths, pipes)
 		if err == nil {
 			err = checkSettled(files, loaded, previous)
 		}
