@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tandem/aggregator/fold"
+	"tandem/gateway/gatewaytest"
 	"tandem/internal/kafka"
 )
 
@@ -25,8 +26,8 @@ type brokers struct {
 	flags kafka.Flags
 }
 
-func startBrokers(t *testing.T) brokers {
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1))
+func startBrokers(t *testing.T, options ...kfake.Opt) brokers {
+	cluster, err := kfake.NewCluster(append(options, kfake.NumBrokers(1))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -170,4 +171,17 @@ func TestRepairLeavesAnotherClustersTopicAlone(t *testing.T) {
 	if got := contents(b.open()); got != "[]" {
 		t.Errorf("the topic has %s", got)
 	}
+}
+
+func TestPipedPasswordServesEveryConnection(t *testing.T) {
+	t.Parallel()
+	b := startBrokers(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "ada", "s3cret"))
+	b.flags.SASL, b.flags.User, b.flags.PasswordFile = "plain", "ada", gatewaytest.Pipe(t, "s3cret")
+
+	store, err := OpenTopic(t.Context(), b.flags, "Users", first, quiet) // connects once to write, and once to read
+	if err != nil {
+		t.Fatal(err)
+	}
+	close(store.Snapshots)
+	<-store.Results
 }

@@ -87,6 +87,7 @@ type topic struct {
 // OpenTopic reads a partition's users from a compacted topic, which it creates if it is missing.
 func OpenTopic(ctx context.Context, flags kafka.Flags, name string, partition fold.Partition, log *slog.Logger) (
 	Store, error) {
+	flags = kafka.KeepPipes(flags)
 	t := topic{flags: flags, wanted: kafka.Topic{Name: name, Partitions: 1, Compacted: true}, partition: partition,
 		log: log}
 

@@ -50,6 +50,7 @@ func Run(ctx context.Context, c Config) error {
 		defer server.Close()
 	}
 
+	c.Kafka = kafka.KeepPipes(c.Kafka)
 	s := session{Config: c, monitor: m}
 	for {
 		next := time.After(minSession)

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tandem/client/httpapi"
+	"tandem/gateway/gatewaytest"
+	"tandem/gateway/kafka"
 )
 
 func TestCutFeedAndRestartRepeatNothing(t *testing.T) {
@@ -290,5 +292,28 @@ func TestRetentionOfTheCreatedTopic(t *testing.T) {
 	r.awaitPosition(1)
 	if got := *cluster.TopicInfo("Events").Configs["retention.ms"]; got != "3600000" {
 		t.Errorf("got retention.ms=%s, want an hour", got)
+	}
+}
+
+func TestPipedPasswordServesEveryConnection(t *testing.T) {
+	t.Parallel()
+	_, brokers := startFake(t, kfake.EnableSASL(), kfake.Superuser("PLAIN", "ada", "s3cret"))
+	r := newRig(t, updates(10), brokers)
+	r.config.Kafka = kafka.Flags{Brokers: brokers, SASL: "plain", User: "ada",
+		PasswordFile: gatewaytest.Pipe(t, "s3cret")}
+
+	r.start()
+	r.awaitLog("publishing the feed")
+}
+
+// The error of a missing file is a net.Error, but a supervisor must not take it for an outage.
+func TestMissingFileDoesNotMeanUnreachable(t *testing.T) {
+	t.Parallel()
+	_, brokers := startFake(t)
+	r := newRig(t, updates(10), brokers)
+	r.config.Kafka.CA = filepath.Join(t.TempDir(), "missing")
+
+	if err := r.startToFail()(); !errors.Is(err, os.ErrNotExist) || errors.Is(err, kafka.ErrUnreachable) {
+		t.Errorf("got %v, want only the file's error", err)
 	}
 }

@@ -44,6 +44,15 @@ type Flags struct {
 	Replicas      int16         `name:"kafka-replicas" help:"Replication factor of created topics; 0 for 3, or for one per broker if there are fewer." default:"0"`
 	MinInSync     int16         `name:"kafka-min-insync-replicas" help:"min.insync.replicas of created topics; 0 for 2, or for 1 with fewer than three replicas." default:"0"`
 	CompactionLag time.Duration `name:"kafka-compaction-lag" help:"max.compaction.lag.ms of created compacted topics: the time after which Kafka must compact replaced and deleted records." default:"24h"`
+
+	pipes textfile.Pipes
+}
+
+// KeepPipes returns flags that serve for any number of connections, even if a password, key or CA comes from a pipe.
+func KeepPipes(flags Flags) Flags {
+	flags.pipes = textfile.ReadPipes(flags.CA, flags.Cert, flags.Key, flags.PasswordFile)
+
+	return flags
 }
 
 // PasswordVariable is the environment variable with the SASL password. There is no flag for the password, because
@@ -151,7 +160,7 @@ func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client,
 	if err := kgo.ValidateOpts(common...); err != nil {
 		return nil, fmt.Errorf("--kafka %s: %w", flags.Brokers, err)
 	}
-	dialing := dialOptions(withPorts(brokers), tlsConfig, common)
+	dialing := dialOptions(flags, withPorts(brokers), tlsConfig, common)
 	client, err := kgo.NewClient(slices.Concat(common, dialing, options)...)
 	if err != nil {
 		return nil, err
@@ -183,32 +192,35 @@ func isUnanswered(err error) bool {
 	return IsTemporary(err) && !isResponse
 }
 
+// markUnreachable adds ErrUnreachable to the error of a request that Kafka has neither served nor rejected in time. It
+// is not for the errors of Connect: a missing file and a refused certificate also count as temporary.
+func markUnreachable(err error) error {
+	if !IsTemporary(err) || IsUnknownTopic(err) || errors.Is(err, ErrUnreachable) {
+		return err
+	}
+
+	return fmt.Errorf("%w: %w", ErrUnreachable, err)
+}
+
 // loadTLS returns the TLS configuration that the flags specify, or nil if TLS is off.
 func loadTLS(flags Flags) (*tls.Config, error) {
 	if !flags.TLS && flags.CA == "" && flags.Cert == "" {
 		return nil, nil
 	}
 
-	config := &tls.Config{}
-	if flags.CA != "" {
-		text, err := textfile.Read(flags.CA)
-		if err != nil {
-			return nil, fmt.Errorf("--kafka-ca: %w", err)
-		}
-
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("--kafka-ca: %s contains no PEM certificates", flags.CA)
-		}
+	roots, err := loadRoots(flags)
+	if err != nil {
+		return nil, err
 	}
 
+	config := &tls.Config{RootCAs: roots}
 	if flags.Cert != "" {
 		// The files are read for each connection, so that a renewed certificate needs no restart.
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			pair, err := tls.LoadX509KeyPair(flags.Cert, flags.Key)
+			pair, err := loadPair(flags)
 			return &pair, err
 		}
-		if _, err := tls.LoadX509KeyPair(flags.Cert, flags.Key); err != nil {
+		if _, err := loadPair(flags); err != nil {
 			return nil, fmt.Errorf("--kafka-cert and --kafka-key: %w", err)
 		}
 	}
@@ -216,11 +228,41 @@ func loadTLS(flags Flags) (*tls.Config, error) {
 	return config, nil
 }
 
+// loadRoots returns the CAs of --kafka-ca, or nil for those of the system.
+func loadRoots(flags Flags) (*x509.CertPool, error) {
+	if flags.CA == "" {
+		return nil, nil
+	}
+
+	text, err := textfile.Read(flags.CA, flags.pipes)
+	if err != nil {
+		return nil, fmt.Errorf("--kafka-ca: %w", err)
+	}
+
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("--kafka-ca: %s contains no PEM certificates", flags.CA)
+	}
+
+	return roots, nil
+}
+
+// loadPair returns the client's certificate with its key.
+func loadPair(flags Flags) (tls.Certificate, error) {
+	cert, certErr := textfile.Read(flags.Cert, flags.pipes)
+	key, keyErr := textfile.Read(flags.Key, flags.pipes)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+
+	return tls.X509KeyPair(cert, key)
+}
+
 // loadPassword returns the password for SASL. Its errors never quote it.
 func loadPassword(flags Flags) (string, error) {
 	password := os.Getenv(PasswordVariable)
 	if flags.PasswordFile != "" {
-		text, err := textfile.Read(flags.PasswordFile)
+		text, err := textfile.Read(flags.PasswordFile, flags.pipes)
 		if err != nil {
 			return "", fmt.Errorf("--kafka-password-file: %w", err)
 		}

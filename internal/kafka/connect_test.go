@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +17,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"tandem/gateway/gatewaytest"
+	"tandem/wire/certs"
 )
 
 func writeFile(t *testing.T, content []byte) string {
@@ -48,6 +52,16 @@ func TestTLSAndSASL(t *testing.T) {
 	good.SASL, good.User = "plain", "ada"
 	good.PasswordFile = writeFile(t, []byte("s3cret\r\n"))
 	t.Setenv(PasswordVariable, "s3cret")
+	usePipes := func(f *Flags) {
+		for _, path := range []*string{&f.CA, &f.Cert, &f.Key, &f.PasswordFile} {
+			text, err := os.ReadFile(*path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			*path = gatewaytest.Pipe(t, string(text))
+		}
+		*f = KeepPipes(*f)
+	}
 
 	for name, c := range map[string]struct {
 		change func(*Flags)
@@ -57,6 +71,7 @@ func TestTLSAndSASL(t *testing.T) {
 		"scram-sha-256":     {func(f *Flags) { f.SASL = "SCRAM-SHA-256" }, ""},
 		"scram-sha-512":     {func(f *Flags) { f.SASL = "scram-sha-512" }, ""},
 		"from the variable": {func(f *Flags) { f.PasswordFile = "" }, ""},
+		"pipes":             {usePipes, ""},
 		"wrong password":    {func(f *Flags) { f.PasswordFile = writeFile(t, []byte("s3cret2")) }, "the password"},
 		"empty password":    {func(f *Flags) { f.PasswordFile = writeFile(t, nil) }, "needs a password"},
 		"no user":           {func(f *Flags) { f.User = "" }, "needs --kafka-user"},
@@ -119,5 +134,57 @@ func TestRotatedPasswordIsRead(t *testing.T) {
 	defer cancel()
 	if err := Write(ctx, w, numbered(0, 1, 1)); err != nil { // the first write logs in
 		t.Error(err)
+	}
+}
+
+// newBrokerCertificate returns a new CA's certificate, and a certificate for loopback that it has issued.
+func newBrokerCertificate(t *testing.T) ([]byte, *tls.Certificate) {
+	t.Helper()
+
+	ca, err := certs.NewAuthority("kafka", time.Now(), time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	issued, err := certs.Issue(ca, certs.Wanted{Hosts: []string{"127.0.0.1"}, Life: time.Hour}, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	pair, err := tls.X509KeyPair(issued.Cert, issued.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return ca.Cert, &pair
+}
+
+func TestEachConnectionReadsTheCA(t *testing.T) {
+	t.Parallel()
+	oldCA, oldPair := newBrokerCertificate(t)
+	newCA, newPair := newBrokerCertificate(t)
+
+	for name, c := range map[string]struct {
+		file []byte
+		pair *tls.Certificate
+	}{"a new CA": {newCA, newPair}, "a file that is being replaced": {nil, oldPair}} {
+		var served atomic.Pointer[tls.Certificate]
+		served.Store(oldPair)
+		_, flags := startBrokers(t, kfake.NumBrokers(1), kfake.TLS(&tls.Config{
+			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return served.Load(), nil }}))
+		flags.CA = writeFile(t, oldCA)
+		client, err := Connect(t.Context(), flags)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+
+		if err := os.WriteFile(flags.CA, c.file, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		served.Store(c.pair)
+
+		// A creation has a connection of its own.
+		if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, nil, "T"); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -24,18 +25,24 @@ const (
 )
 
 // dialOptions returns the options with which a client finds its brokers. direct are those for probing one address.
-func dialOptions(seeds []string, config *tls.Config, direct []kgo.Opt) []kgo.Opt {
+//
+// Each connection reads the CAs, so that a new one needs no restart. Those of first serve while the file is invalid.
+func dialOptions(flags Flags, seeds []string, first *tls.Config, direct []kgo.Opt) []kgo.Opt {
 	tcp := &net.Dialer{Timeout: dialTimeout}
-	dial := tcp.DialContext
-	if config != nil {
-		dial = (&tls.Dialer{NetDialer: tcp, Config: config}).DialContext
-	}
 
 	dialAny := func(ctx context.Context, network, address string) (net.Conn, error) {
+		dial, config := tcp.DialContext, first.Clone()
+		if config != nil {
+			roots, _ := loadRoots(flags)
+			config.RootCAs = cmp.Or(roots, first.RootCAs)
+			dial = (&tls.Dialer{NetDialer: tcp, Config: config}).DialContext
+		}
+
 		if address == anySeed {
 			address = seeds[0]
 			if len(seeds) > 1 {
-				address, _ = findResponsive(ctx, seeds, direct) // the client meets the same error, and classifies it
+				probing := append(slices.Clone(direct), kgo.DialTLSConfig(config))
+				address, _ = findResponsive(ctx, seeds, probing) // the client meets the same error, and classifies it
 			}
 		}
 

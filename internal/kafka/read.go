@@ -32,7 +32,7 @@ func ReadFrom(ctx context.Context, flags Flags, topic string, from map[int32]int
 
 	extent, err := inspect(ctx, kadm.NewClient(client), topic)
 	if err != nil {
-		return err
+		return markUnreachable(err)
 	}
 
 	unread := map[int32]kgo.Offset{}
@@ -52,7 +52,7 @@ func ReadFrom(ctx context.Context, flags Flags, topic string, from map[int32]int
 		fetches := client.PollFetches(poll)
 		cancel()
 		if err := fetches.Err(); err != nil {
-			return fmt.Errorf("read the topic %s: %w", topic, namePermission(err, "READ"))
+			return markUnreachable(fmt.Errorf("read the topic %s: %w", topic, namePermission(err, "READ")))
 		}
 
 		for record := range fetches.RecordsAll() {

@@ -79,16 +79,20 @@ func confirmDeletion(ctx context.Context, admin *kadm.Client, topic string, caus
 }
 
 // countBrokers returns how many brokers a new topic can use, given the number that metadata lists. That omits brokers
-// that are down, although a KRaft controller places replicas on them.
-func countBrokers(ctx context.Context, admin *kadm.Client, topic string, listed int) int {
+// that are down, although a KRaft controller places replicas on them. If a request fails, it returns listed with the
+// error.
+func countBrokers(ctx context.Context, admin *kadm.Client, topic string, listed int) (int, error) {
 	for brokers := maxReplicas; brokers > listed; brokers-- {
-		results, _ := admin.ValidateCreateTopics(ctx, 1, int16(brokers), nil, topic) // a failure leaves no result
+		results, err := admin.ValidateCreateTopics(ctx, 1, int16(brokers), nil, topic)
+		if err != nil {
+			return listed, err
+		}
 		if result, found := results[topic]; found && result.Err == nil {
-			return brokers
+			return brokers, nil
 		}
 	}
 
-	return listed
+	return listed, nil
 }
 
 // createTopic creates a topic, without those of the wanted settings that the brokers reject. It also succeeds if

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Writer is a connection for writing to one topic.
@@ -45,10 +46,7 @@ func OpenWriter(ctx context.Context, flags Flags, topic Topic, warn func(string)
 	w, err = prepareTopic(ctx, w, topic)
 	if err != nil {
 		client.Close()
-		if isUnanswered(err) && !errors.Is(err, ErrUnreachable) {
-			err = fmt.Errorf("%w: %w", ErrUnreachable, err)
-		}
-		return Writer{}, err
+		return Writer{}, markUnreachable(err)
 	}
 
 	return w, nil
@@ -67,11 +65,21 @@ func prepareTopic(ctx context.Context, w Writer, topic Topic) (Writer, error) {
 	wanted := chooseSettings(w.flags, topic, len(metadata.Brokers))
 	w.Created = errors.Is(err, kerr.UnknownTopicOrPartition)
 	if w.Created {
-		wanted = chooseSettings(w.flags, topic, countBrokers(ctx, w.admin, topic.Name, len(metadata.Brokers)))
-		err = createTopic(ctx, w.admin, topic, wanted, w.flags)
-		for isUnanswered(err) && ctx.Err() == nil {
+		for {
+			var brokers int
+			brokers, err = countBrokers(ctx, w.admin, topic.Name, len(metadata.Brokers))
+			if !isUnanswered(err) { // a guess could leave the topic with too few replicas
+				wanted = chooseSettings(w.flags, topic, brokers)
+				err = createTopic(ctx, w.admin, topic, wanted, w.flags)
+			}
+			if !isUnanswered(err) || ctx.Err() != nil {
+				break
+			}
+
+			// franz-go keeps its controller even if that closes every connection. KRaft names a random broker as the
+			// controller in each response, so fresh metadata leads to another.
 			time.Sleep(topicPoll)
-			err = createTopic(ctx, w.admin, topic, wanted, w.flags)
+			_, _ = w.client.Request(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
 		}
 		if err != nil {
 			return w, fmt.Errorf("create the topic %s: %w", topic.Name, namePermission(err, "CREATE"))
@@ -93,8 +101,8 @@ func prepareTopic(ctx context.Context, w Writer, topic Topic) (Writer, error) {
 	configs, err := readConfigs(ctx, w.admin, topic.Name)
 	isTooNew := w.Created && IsUnknownTopic(err) // another broker may not know the topic yet
 	if err != nil && !isTooNew {
-		w.warn(fmt.Sprintf("cannot read the settings of the topic %s, so they may be unsafe; reading them needs the "+
-			"permission DESCRIBE_CONFIGS: %v", topic.Name, err))
+		w.warn(fmt.Sprintf("cannot read the settings of the topic %s, so they may be unsafe: %v", topic.Name,
+			namePermission(err, "DESCRIBE_CONFIGS")))
 	}
 	if policy := configs[cleanupPolicy]; topic.Compacted && policy != "" && policy != compact {
 		return w, fmt.Errorf("the topic %s has %s=%s, so its records would expire: set %[2]s=%[4]s", topic.Name,
