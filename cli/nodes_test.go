@@ -188,6 +188,18 @@ func TestNodesCommands(t *testing.T) {
 	}
 }
 
+func TestProgressDoesNotFollowTheEstimatedSizes(t *testing.T) {
+	t.Parallel()
+	before := api.NodeOperation{Kind: "add", Joining: "db-3", MovesDone: 3, MovesLeft: 9, BytesDone: 2 << 20,
+		BytesLeft: 4 << 20}
+	flushed := before
+	flushed.BytesDone, flushed.BytesLeft = 100<<10, 200<<10
+
+	if got, want := progressLine(&flushed), progressLine(&before); got != want {
+		t.Errorf("got %q after a flush, want still %q", got, want)
+	}
+}
+
 func TestNodesPrintsOnlyJSONToStandardOutput(t *testing.T) {
 	t.Parallel()
 	adding := clusterOf(1, &api.NodeOperation{Kind: "add", Joining: "db-3"}, "db-0", "db-3")

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"strings"
 	"testing"
 
 	"tandem/shard/lag"
@@ -13,5 +14,15 @@ func TestAMoveOnSlowDisksIsNotCalledStalled(t *testing.T) {
 		if got := LearnerDelay(&r, delayedAfter+second); got != "" != want {
 			t.Errorf("a lag of %d s: got the cause %q, want one: %t", sync/second, got, want)
 		}
+	}
+}
+
+func TestASilentLearnerIsNoEvidenceAgainstItsDisk(t *testing.T) {
+	r := State{Learner: &Learner{Name: "db-3"}}
+	r.Name = "db-0"
+
+	got := LearnerDelay(&r, delayedAfter+second)
+	if strings.Contains(got, "disk") || !strings.Contains(got, "db-3 and db-0") {
+		t.Errorf("got %q, want both nodes and no disk", got)
 	}
 }
