@@ -147,6 +147,9 @@ func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
 	if delay := node.Containers[0].ReadinessProbe.InitialDelaySeconds; delay <= 30 {
 		t.Errorf("a node is ready after %d s, while a gateway's DNS cache may still have its old address", delay)
 	}
+	if node.Containers[0].ReadinessProbe.SuccessThreshold < 3 {
+		t.Error("a rollout would go on as soon as a node that keeps dropping out of sync passes a probe")
+	}
 	if slices.ContainsFunc(node.Volumes, func(v corev1.Volume) bool { return v.EmptyDir != nil }) {
 		t.Error("a node has an emptyDir, which makes kubectl drain refuse")
 	}

@@ -15,7 +15,7 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/gateway/gatewaytest"
-	"tandem/gateway/kafka"
+	"tandem/internal/kafka"
 )
 
 func TestCutFeedAndRestartRepeatNothing(t *testing.T) {

@@ -105,6 +105,7 @@ spec:
             initialDelaySeconds: 35 # a gateway's DNS cache may keep the pod's old address for 30 s
             periodSeconds: 5
             timeoutSeconds: 10 # a node that is only slow must not hold them up
+            successThreshold: 3 # a node that keeps dropping out of sync must not let a rollout go on
           livenessProbe: # checks only the port: a node must not be killed for being unready
             tcpSocket:
               port: frames

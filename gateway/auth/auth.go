@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"tandem/internal/host"
-	"tandem/wire/textfile"
+	"tandem/internal/textfile"
 )
 
 // Token is an authenticated identity, from the token file or a JWT.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/internal/host"
-	"tandem/wire/textfile"
+	"tandem/internal/textfile"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"tandem/internal/textfile"
 	"tandem/shard"
-	"tandem/wire/textfile"
 )
 
 const (
