@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/shard"
@@ -29,7 +30,7 @@ func TestAttributes(t *testing.T) {
 	t.Parallel()
 	wirings, view, ids := startCluster(t), shard.InitialView(nodetest.Layout, 0), nodetest.IDs(0, 3)
 	for _, w := range wirings {
-		eventually(t, "attributes are active", func() bool { return w.State.Load().Version >= wire.Attributes })
+		eventually(t, "attributes are active", func() bool { return w.State.Load().Version >= capability.Attributes })
 	}
 	replicas := []*bus.Wiring{wirings[view.Leader], wirings[view.Backup]}
 
@@ -100,7 +101,7 @@ func testInvalidAttributes(t *testing.T, c client, id string) {
 
 // testOldClient checks that a client of protocol version 4 gets an error only for the user with attributes (rule R66).
 func testOldClient(t *testing.T, node *bus.Wiring, plain, rich wire.Record) {
-	old := connectAs(t, node, wire.Attributes-1)
+	old := connectAs(t, node, capability.AttributeFrames-1)
 	get := func(id string) *wire.Message {
 		return &wire.Message{Kind: wire.Get, ID: 2, Record: wire.Record{ID: id}}
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/config"
@@ -88,7 +89,7 @@ func TestChangeIsRefusedWithItsCause(t *testing.T) {
 	}
 	defer raw.Close()
 	old := bus.Handshake(&node.Node)
-	old.Role, old.Name, old.Most = shard.RoleGateway, "old", wire.Resizes-1
+	old.Role, old.Name, old.Most = shard.RoleGateway, "old", capability.ClusterFrame-1
 	gateway := newClient(t, raw)
 	gateway.codec = gateway.codec.As(old.Most)
 	gateway.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(old)})
@@ -140,7 +141,7 @@ func TestAddOfANodeThatNeverStartsCanBeCancelled(t *testing.T) {
 
 func TestNodeThatNeverStartsCanBeSuperseded(t *testing.T) {
 	node := startCluster(t)[0]
-	eventually(t, "protocol 5 is active", func() bool { return node.State.Load().Version >= wire.SafeRepair })
+	eventually(t, "protocol 5 is active", func() bool { return node.State.Load().Version >= capability.ReplacingJoiners })
 
 	for _, text := range []string{"REPLACE db-1 db-3 ", "REPLACE db-1 db-4 ", "REPLACE db-4 db-5 "} {
 		got := requestChange(t, node, "CHANGE "+text+listen(t).Addr().String())

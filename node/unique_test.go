@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
@@ -34,7 +35,7 @@ func writeEmail(t *testing.T, wirings []*bus.Wiring, op wire.Op, id, email strin
 	m.Fields, m.Record.Email = wire.HasEmail, email
 	_, _ = rand.Read(m.Request[:])
 
-	if got := connectAs(t, wirings[leaderOf(id)], wire.Unique-1).askServed(m); got.Result != want {
+	if got := connectAs(t, wirings[leaderOf(id)], capability.UniqueFrames-1).askServed(m); got.Result != want {
 		t.Fatalf("operation %d on %s: got %+v, want the result %d", op, id, got, want)
 	}
 }

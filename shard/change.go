@@ -62,7 +62,7 @@ const (
 	ErasesPrivate // setting or removing all attributes includes the private ones
 )
 
-// NeedsAttributes reports whether a change uses something that AttributesSince introduced.
+// NeedsAttributes reports whether a change uses something that capability.Attributes introduced.
 func NeedsAttributes(op Op, attributes string) bool { return op == Replace || attributes != "" }
 
 // ErrChange means that the parts of a write contradict each other.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"tandem/internal/capability"
 )
 
 // MaxConstraints is how many fields can be unique. Each adds a write to a create.
@@ -159,12 +161,12 @@ func VersionToAdd(all *Constraints, name string) (version uint64, ok bool) {
 
 	switch {
 	case HasOption(name, Each):
-		return ElementsSince, ok
+		return capability.UniqueElements, ok
 	case name == FieldOf(name) && len(fields) <= earlyMaxConstraints:
-		return UniqueSince, ok
+		return capability.Unique, ok
 	}
 
-	return OptionsSince, ok
+	return capability.ConstraintOptions, ok
 }
 
 // UniqueSuffix follows the name of a constraint in a list of indexes, to ask for a constraint instead of an index.

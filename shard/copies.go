@@ -1,6 +1,10 @@
 package shard
 
-import "slices"
+import (
+	"slices"
+
+	"tandem/internal/capability"
+)
 
 // The values with which status reports describe where a shard's new writes are stored.
 const (
@@ -47,7 +51,7 @@ func WhyAlone(b BeforeAlone) string {
 		return "a replica or the witness " + b.Witness + " lost its data"
 	case !b.Enabled:
 		return "witnesses are disabled (--alone-after 0)"
-	case b.Version < WitnessesSince:
+	case b.Version < capability.Witnesses:
 		return "witnesses need protocol 4, which becomes active ten minutes after the last node is upgraded"
 	case !b.Known:
 		return "the shard already had no witness when the leader started"

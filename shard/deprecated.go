@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"tandem/internal/capability"
 	"tandem/shard/diskhealth"
 	"tandem/shard/readiness"
 	"tandem/shard/space"
@@ -521,3 +522,50 @@ func CountParts(start, number uint64, parts, held []int, totals []uint64) BatchH
 
 // Deprecated: use walcheck.Replays.
 func Replays(applied, sequence uint64) bool { return walcheck.Replays(applied, sequence) }
+
+// Replaced by the table in package capability.
+
+// Deprecated: protocol versions are an internal matter.
+const ResizesSince = capability.Resizes
+
+// Deprecated: protocol versions are an internal matter.
+const WitnessesSince = capability.Witnesses
+
+// Deprecated: protocol versions are an internal matter.
+const IndexesSince = capability.Indexes
+
+// Deprecated: protocol versions are an internal matter.
+const TaggedSince = capability.TaggedIncarnations
+
+// Deprecated: protocol versions are an internal matter.
+const SafeRepairSince = capability.StagedSnapshots
+
+// Deprecated: protocol versions are an internal matter.
+const AttributesSince = capability.Attributes
+
+// Deprecated: protocol versions are an internal matter.
+const UniqueSince = capability.Unique
+
+// Deprecated: protocol versions are an internal matter.
+const OptionsSince = capability.ConstraintOptions
+
+// Deprecated: protocol versions are an internal matter.
+const PrivateSince = capability.PrivateAttributes
+
+// Deprecated: protocol versions are an internal matter.
+const ZonesSince = capability.Zones
+
+// Deprecated: protocol versions are an internal matter.
+const RecoverySince = capability.OnlineLoss
+
+// Deprecated: protocol versions are an internal matter.
+const HealingSince = capability.Healing
+
+// Deprecated: protocol versions are an internal matter.
+const OverlapSince = capability.OverlappingWrites
+
+// Deprecated: protocol versions are an internal matter.
+const ElementsSince = capability.UniqueElements
+
+// Deprecated: protocol versions are an internal matter.
+const FieldIndexesSince = capability.FieldIndexes

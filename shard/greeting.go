@@ -7,6 +7,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/google/uuid"
+
+	"tandem/internal/capability"
 )
 
 // Greeting is what a process says about itself in the handshake that opens a connection.
@@ -91,7 +93,7 @@ const JoiningRing = 1
 // Predates reports whether a process has the state of the other one's cluster from before a recovery (rule R99).
 func Predates(g, other *Greeting) bool {
 	sameCluster := g.Incarnation == other.Incarnation && g.Incarnation != [16]byte{}
-	return sameCluster && g.Most >= HealingSince && g.Recovered < other.Recovered
+	return sameCluster && g.Most >= capability.RecoveryGreeting && g.Recovered < other.Recovered
 }
 
 // Fits checks whether this process may work with a peer, given its own greeting (mine) and the peer's (theirs).
@@ -151,9 +153,9 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	listed := slices.Contains(names, theirs.Name)
 	ms := func(ns int64) float64 { return float64(ns) / millisecond }
 	switch {
-	case resized && theirs.Most < ResizesSince:
+	case resized && theirs.Most < capability.Resizes:
 		return OtherVersion, fmt.Sprintf("the cluster's nodes have changed, which needs protocol version %d, "+
-			"but %s supports %d to %d; upgrade it", ResizesSince, theirs.Name, theirs.Least, theirs.Most)
+			"but %s supports %d to %d; upgrade it", capability.Resizes, theirs.Name, theirs.Least, theirs.Most)
 
 	case !resized && joins && listed:
 		return OtherRing, fmt.Sprintf("%s is one of the cluster's original nodes (%s), which have never changed; "+

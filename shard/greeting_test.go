@@ -4,6 +4,8 @@ import (
 	"encoding/hex"
 	"strings"
 	"testing"
+
+	"tandem/internal/capability"
 )
 
 // atGreeting returns the handshake of a process of the cluster with the nodes a, b and c.
@@ -246,8 +248,8 @@ func TestOnlyANewNodeThatFitsAwaitsAdd(t *testing.T) {
 }
 
 func TestANodeFromBeforeARecoveryIsRejected(t *testing.T) {
-	gateway := Greeting{Most: HealingSince, Role: RoleGateway, Incarnation: [16]byte{1}, Recovered: 5}
-	for most, want := range map[uint64]Misfit{HealingSince: OtherStore, RecoverySince: ""} {
+	gateway := Greeting{Most: capability.RecoveryGreeting, Role: RoleGateway, Incarnation: [16]byte{1}, Recovered: 5}
+	for most, want := range map[uint64]Misfit{capability.RecoveryGreeting: OtherStore, capability.RecoveryGreeting - 1: ""} {
 		node := Greeting{Most: most, Role: RoleNode, Incarnation: gateway.Incarnation}
 		if got, _ := Fits(gateway, node, ""); got != want {
 			t.Errorf("version %d: got %q, want %q", most, got, want)

@@ -30,8 +30,8 @@ func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
 		ErrRefused, name, s, readiness.CompareCopies)
 }
 
-// Cancel is like Undo, for a cluster below RecoverySince. That cannot extend an operation, so Cancel also refuses to
-// move replicas back to a dead node. up is indexed by node.
+// Cancel is like Undo, for a cluster below capability.ExtendedOperations. That cannot extend an operation, so Cancel
+// also refuses to move replicas back to a dead node. up is indexed by node.
 func Cancel(t Topology, views []View, members []uint64, up []bool) (Topology, error) {
 	undone, err := Undo(t, views, members)
 	joining, leaving := SlotWith(t.Slots, SlotJoining), SlotWith(undone.Slots, SlotJoining)

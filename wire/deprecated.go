@@ -1,6 +1,8 @@
 package wire
 
-// This file keeps the names from the first release that have since been replaced.
+import "tandem/internal/capability"
+
+// This file keeps the names from earlier releases that have since been replaced.
 
 // Deprecated: use Most, or the Version of a connection's Codec.
 const Version = Most
@@ -36,3 +38,35 @@ func AppendFrame(b []byte, m *Message) []byte {
 func Decode(m *Message, body []byte) error {
 	return NewCodec().Decode(m, body)
 }
+
+// Replaced by the table in package capability.
+
+// Deprecated: protocol versions are an internal matter.
+const Verifies = capability.Scrubs
+
+// Deprecated: protocol versions are an internal matter.
+const Resizes = capability.ClusterFrame
+
+// Deprecated: protocol versions are an internal matter.
+const Indexes = capability.IndexFrames
+
+// Deprecated: protocol versions are an internal matter.
+const SafeRepair = capability.SnapshotSizes
+
+// Deprecated: protocol versions are an internal matter.
+const Attributes = capability.AttributeFrames
+
+// Deprecated: protocol versions are an internal matter.
+const Unique = capability.UniqueFrames
+
+// Deprecated: protocol versions are an internal matter.
+const Selections = capability.Selections
+
+// Deprecated: protocol versions are an internal matter.
+const Recoveries = capability.RecoveryGreeting
+
+// Deprecated: protocol versions are an internal matter.
+const Affixes = capability.Affixes
+
+// Deprecated: protocol versions are an internal matter.
+const FieldIndexes = capability.FieldIndexFrames

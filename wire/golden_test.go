@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard/search"
 )
 
@@ -149,10 +150,10 @@ func TestGoldenBytes(t *testing.T) {
 
 // A node rejects an operator that it does not know, so no released version may gain one.
 func TestOperatorVersions(t *testing.T) {
-	released := map[uint64][2]search.Op{Selections: {1, 11}, Affixes: {12, 13}} // the first and last that each added
+	released := map[uint64][2]search.Op{capability.Selections: {1, 11}, capability.Affixes: {12, 13}} // the first and last that each added
 	for _, o := range search.Operators {
 		added := released[o.Since]
-		isNew := o.Op > released[Affixes][1] && lastReleased < o.Since && o.Since <= Most
+		isNew := o.Op > released[capability.Affixes][1] && lastReleased < o.Since && o.Since <= Most
 		if !isNew && (o.Op < added[0] || o.Op > added[1]) {
 			t.Errorf("operator %d %q has Since %d; a new one needs %d, which wire.Most must include", o.Op, o.Name, o.Since,
 				lastReleased+1)

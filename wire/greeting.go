@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/internal/capability"
 )
 
 // Greeting describes the sender of a hello or a welcome. If its version range does not overlap ours, only Least and
@@ -52,9 +54,10 @@ var greetingElements = []field{
 	uintField("store", func(m *Message) *uint64 { return &m.Greeting.Store }),
 	uintField("start", func(m *Message) *uint64 { return &m.Greeting.Start.Number }),
 	uintField("nonce", func(m *Message) *uint64 { return &m.Greeting.Start.Nonce }),
-	addedIn(Resizes, revision),
-	addedIn(Resizes, slots),
-	addedIn(Recoveries, uintField("recovered", func(m *Message) *uint64 { return &m.Greeting.Recovered })),
+	addedIn(capability.ClusterFrame, revision),
+	addedIn(capability.ClusterFrame, slots),
+	addedIn(capability.RecoveryGreeting,
+		uintField("recovered", func(m *Message) *uint64 { return &m.Greeting.Recovered })),
 }
 
 // greetingField returns the greeting field for a side that supports minVersion to maxVersion. elements must include the

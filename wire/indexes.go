@@ -5,6 +5,8 @@ import (
 	"errors"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/internal/capability"
 )
 
 // maxIndexed leaves room for more field indexes than a cluster can have.
@@ -14,17 +16,21 @@ var (
 	replacedElements = append(uintElements("entry"), Shape{Name: "values", Type: String})
 
 	// replaced carries the Replaced of each entry that has one, as befores does.
-	replaced = addedIn(FieldIndexes, newField(repeated("replaced", replacedElements), encodeReplaced, decodeReplaced))
+	replaced = addedIn(capability.FieldIndexFrames,
+		newField(repeated("replaced", replacedElements), encodeReplaced, decodeReplaced))
 
-	indexRevision = addedIn(FieldIndexes, uintField("indexrevision", func(m *Message) *uint64 { return &m.IndexRevision }))
-	indexed       = addedIn(FieldIndexes, listField("indexed", []Shape{{Name: "name", Type: String}}, maxIndexed,
-		writeName, readName, func(m *Message) *[]string { return &m.Indexed }))
+	indexRevision = addedIn(capability.FieldIndexFrames,
+		uintField("indexrevision", func(m *Message) *uint64 { return &m.IndexRevision }))
+	indexed = addedIn(capability.FieldIndexFrames,
+		listField("indexed", []Shape{{Name: "name", Type: String}}, maxIndexed,
+			writeName, readName, func(m *Message) *[]string { return &m.Indexed }))
 
 	// searchIndex must come after the field selection, which it completes.
-	searchIndex = addedIn(FieldIndexes, newField(Shape{Name: "index", Type: String}, encodeIndex, decodeIndex))
+	searchIndex = addedIn(capability.FieldIndexFrames,
+		newField(Shape{Name: "index", Type: String}, encodeIndex, decodeIndex))
 
-	rank   = addedIn(SharedSearches, bytesField("rank", func(m *Message) *[]byte { return &m.Rank }))
-	wasted = addedIn(SharedSearches, uintField("wasted", func(m *Message) *uint64 { return &m.Wasted }))
+	rank   = addedIn(capability.SharedSearches, bytesField("rank", func(m *Message) *[]byte { return &m.Rank }))
+	wasted = addedIn(capability.SharedSearches, uintField("wasted", func(m *Message) *uint64 { return &m.Wasted }))
 )
 
 func encodeReplaced(e *msgpack.Encoder, m *Message) error {

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/internal/capability"
 )
 
 // listField returns a field for a list of at most maxLen items. The list is one flat array, in which each item takes
@@ -178,7 +180,7 @@ var (
 	// befores carries the Before of each entry that has one. In a frame's layout it must come after the field entries,
 	// because it refers to the entries by index. It is a separate field so that entries is encoded in the same way in
 	// all protocol versions.
-	befores = addedIn(Indexes, newField(repeated("befores", beforeElements), encodeBefores, decodeBefores))
+	befores = addedIn(capability.IndexFrames, newField(repeated("befores", beforeElements), encodeBefores, decodeBefores))
 )
 
 func encodeBefores(e *msgpack.Encoder, m *Message) error {

@@ -9,7 +9,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// plainElements is the number of elements of a record before the version Attributes.
+// plainElements is the number of elements of a record before the version capability.AttributeFrames.
 const plainElements = 6
 
 // recordFields returns the three fields that contain records, for the versions in which a record has the given

@@ -6,6 +6,8 @@ import (
 	"math"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/internal/capability"
 )
 
 // Selection is the general form of a search. The package comment describes its fields.
@@ -16,7 +18,7 @@ type Selection struct {
 	Descending, Count bool
 	Above, Below      []byte
 
-	Index string // protocol versions before FieldIndexes do not transmit it
+	Index string // protocol versions before capability.FieldIndexFrames do not transmit it
 }
 
 // Term is one test of a Selection.
@@ -41,7 +43,8 @@ var (
 		repeated("terms", termElements),
 	}
 
-	selection = addedIn(Selections, newField(tuple("selection", selectionElements), encodeSelection, decodeSelection))
+	selection = addedIn(capability.Selections,
+		newField(tuple("selection", selectionElements), encodeSelection, decodeSelection))
 )
 
 func encodeSelection(e *msgpack.Encoder, m *Message) error {

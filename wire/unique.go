@@ -5,6 +5,8 @@ import (
 	"math"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/internal/capability"
 )
 
 // Token permits a user to take the value of a reservation. Epoch and LSN are the reservation's version, and UpTo is the
@@ -36,12 +38,13 @@ var (
 	constraintStates   = []string{"", "checking", "verified", "dropping"}
 	constraintElements = []Shape{{Name: "field", Type: String}, {Name: "state", Type: Unsigned, Words: constraintStates}}
 
-	constraintRevision = addedIn(Unique, revision)
+	constraintRevision = addedIn(capability.UniqueFrames, revision)
 
-	tokens = addedIn(Unique, listField("tokens", tokenElements, maxTokens, writeToken, readToken,
+	tokens = addedIn(capability.UniqueFrames, listField("tokens", tokenElements, maxTokens, writeToken, readToken,
 		func(m *Message) *[]Token { return &m.Tokens }))
-	constraints = addedIn(Unique, listField("constraints", constraintElements, maxConstraints, writeConstraint,
-		readConstraint, func(m *Message) *[]Constraint { return &m.Constraints }))
+	constraints = addedIn(capability.UniqueFrames,
+		listField("constraints", constraintElements, maxConstraints, writeConstraint,
+			readConstraint, func(m *Message) *[]Constraint { return &m.Constraints }))
 )
 
 func writeToken(e *msgpack.Encoder, t *Token) error {

@@ -13,7 +13,7 @@ type Record struct {
 	Group           int64
 	Epoch, LSN      uint64
 
-	// Protocol versions before Attributes do not transmit these.
+	// Protocol versions before capability.AttributeFrames do not transmit these.
 	Attributes       string // a JSON object; "" if the user has none
 	Created, Updated int64  // in Unix milliseconds; 0 if unknown
 }

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"tandem/internal/capability"
 )
 
 // TestPreconditions checks that every form of precondition survives a round trip.
@@ -114,7 +116,7 @@ func samples() []*Message {
 // sentBy returns a sample as it is sent by a process whose highest protocol version is the given one.
 func sentBy(version uint64, m Message) *Message {
 	m.Entries, m.Records = slices.Clone(m.Entries), slices.Clone(m.Records)
-	if version < Attributes {
+	if version < capability.AttributeFrames {
 		m.Record = plain(m.Record)
 		for i := range m.Records {
 			m.Records[i] = plain(m.Records[i])
@@ -123,13 +125,13 @@ func sentBy(version uint64, m Message) *Message {
 			m.Entries[i].Attributes, m.Entries[i].Created, m.Entries[i].Updated = "", 0, 0
 		}
 	}
-	if version < Answers && m.Kind == Fetch {
+	if version < capability.FetchExpiry && m.Kind == Fetch {
 		m.At = 0
 	}
-	if version < Answers {
+	if version < capability.SyncTimes {
 		m.Sync = 0
 	}
-	if version < FieldIndexes {
+	if version < capability.FieldIndexFrames {
 		m.Indexed, m.IndexRevision = nil, 0
 		for i := range m.Entries {
 			m.Entries[i].Replaced = ""
@@ -139,14 +141,14 @@ func sentBy(version uint64, m Message) *Message {
 			m.Selection.Index = ""
 		}
 	}
-	if version < SharedSearches && (m.Kind == Search || m.Kind == Hits) {
+	if version < capability.SharedSearches && (m.Kind == Search || m.Kind == Hits) {
 		m.Set, m.Code, m.Rank, m.Wasted = nil, 0, nil, 0
 		m.More = m.More && m.Kind == Hits
 	}
-	if version < Selections {
+	if version < capability.Selections {
 		m.Selection = nil
 	}
-	if version < Indexes {
+	if version < capability.IndexFrames {
 		for i := range m.Entries {
 			m.Entries[i].Before = Before{}
 		}
@@ -156,7 +158,7 @@ func sentBy(version uint64, m Message) *Message {
 	}
 
 	m.Greeting.Most = version
-	if version < Resizes {
+	if version < capability.ClusterFrame {
 		m.Revision, m.Slots = 0, nil
 	}
 	return &m
@@ -250,7 +252,7 @@ func TestTokensAndConstraintsNeedVersion5(t *testing.T) {
 		{Kind: Write, Op: Fence, Revision: 7, Tokens: []Token{{"#a", 1, 1 << 40, 3}, {"#b", 4, 5, 6}}},
 		{Kind: Views, Revision: 7, Constraints: []Constraint{{"attributes.näme", 1}, {"email", 3}}},
 	} {
-		for version, want := range map[uint64]*Message{Unique: m, Unique - 1: {}} {
+		for version, want := range map[uint64]*Message{capability.UniqueFrames: m, capability.UniqueFrames - 1: {}} {
 			codec := NewCodec().As(version)
 			var got Message
 			err := codec.Decode(&got, codec.AppendFrame(nil, m)[HeadSize:])

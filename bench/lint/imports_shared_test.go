@@ -5,6 +5,8 @@ var programBase = []string{"wire/...", "internal/host", "internal/proc", "intern
 
 // sharedRows describes the packages that all programs build on.
 var sharedRows = map[string]row{
+	capabilities: {pure: true},
+
 	"internal/unpack":  {pure: true},
 	"internal/delays":  {},
 	"internal/ndjson":  {},

@@ -26,6 +26,8 @@ type row struct {
 const (
 	rocksDB = "github.com/linxGnu/grocksdb"
 	raft    = "go.etcd.io/raft"
+
+	capabilities = "internal/capability" // a table of constants, which every package may import
 )
 
 var (
@@ -69,7 +71,7 @@ func isUnder(path, parent string) bool {
 // permits reports whether the row's package may import a path.
 func (r row) permits(path string) bool {
 	if name, ours := strings.CutPrefix(path, modulePath+"/"); ours {
-		return slices.ContainsFunc(r.imports, func(pattern string) bool {
+		return name == capabilities || slices.ContainsFunc(r.imports, func(pattern string) bool {
 			parent, isTree := strings.CutSuffix(pattern, "/...")
 			return name == pattern || isTree && isUnder(name, parent)
 		})

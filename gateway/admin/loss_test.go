@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tandem/gateway/api"
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/wire/textapi"
 )
@@ -72,7 +73,7 @@ func TestADoubtfulReplicaRisksLittleOnlyIfItHadAllWrites(t *testing.T) {
 		doubtful := shard.KnownCopy{Health: shard.CopyIntact, At: shard.Position{Epoch: 1, LSN: 9}, Doubtful: true}
 		reports := []copyReport{{Copies: textapi.Copies{Member: member, Copies: []shard.KnownCopy{doubtful}}}, {}}
 		reports[0].route.Name, reports[1].route.Name = "db-0", "db-1"
-		survey := CopySurvey{reports: reports, Latest: &textapi.Copies{Version: shard.RecoverySince,
+		survey := CopySurvey{reports: reports, Latest: &textapi.Copies{Version: capability.OnlineLoss,
 			Members: []uint64{member, member}, Views: []shard.View{view}}}
 
 		advice := lossFindings(survey, JudgeCopies(survey), []int{0})[0].Action

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"tandem/gateway/api"
+	"tandem/internal/capability"
 	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/wire/textapi"
@@ -112,7 +113,7 @@ func lossAction(v LossReport, all []LossReport, version uint64) string {
 	}
 
 	return fmt.Sprintf("%s%s. That needs --allow-loss; a running cluster can choose a copy only from protocol "+
-		"version %d on", condition, recoverAdvice, shard.RecoverySince)
+		"version %d on", condition, recoverAdvice, capability.OnlineLoss)
 }
 
 // lossCondition returns what to try before a verdict's remedy, as the start of a sentence.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
@@ -34,7 +35,7 @@ var userFields = [...]struct {
 var TooLongDetail = fmt.Sprintf("expected at most %d bytes of UTF-8 in name and email together", shard.MaxText)
 
 // InactiveDetail is the error for attributes, or for the operation replace, until the cluster supports them.
-var InactiveDetail = fmt.Sprintf("needs protocol version %d, which is not active yet", shard.AttributesSince)
+var InactiveDetail = fmt.Sprintf("needs protocol version %d, which is not active yet", capability.Attributes)
 
 // errJSON means that a body is not exactly one JSON value.
 var errJSON = errors.New("malformed JSON")

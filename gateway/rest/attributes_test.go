@@ -17,6 +17,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/router"
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -225,7 +226,7 @@ func TestAttributesAndReplaceNeedTheirProtocol(t *testing.T) {
 	inactive.store.Inactive = true
 	inactive.store.Mutex.Unlock()
 
-	for _, r := range []*rig{inactive, newRig(t, ample, ample/2).withNodesOf(wire.Attributes - 1)} {
+	for _, r := range []*rig{inactive, newRig(t, ample, ample/2).withNodesOf(capability.AttributeFrames - 1)} {
 		r.Must(201, "POST", "/api/user", withAttributes("a", "{}"))
 
 		for _, method := range []string{"POST", "PUT"} {

@@ -13,6 +13,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"
@@ -158,7 +159,7 @@ func TestAMissingIndexNamesItsCommand(t *testing.T) {
 func TestOutdatedNodesGetNoFilter(t *testing.T) {
 	t.Parallel()
 	r := newIndexedRig(t)
-	old := r.withNodesOf(wire.Indexes - 1)
+	old := r.withNodesOf(capability.IndexFrames - 1)
 
 	for _, path := range filteredPaths {
 		got := old.Must(400, "GET", path+"?email=a", "").Body

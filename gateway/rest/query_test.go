@@ -14,6 +14,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/router"
+	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
@@ -262,7 +263,7 @@ func TestAnEscapedPlusStaysOneOnEveryPage(t *testing.T) {
 
 func TestAFunctionNeedsUpgradedNodes(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, ample, ample/4).withNodesOf(wire.Selections)
+	r := newRig(t, ample, ample/4).withNodesOf(capability.Selections)
 
 	r.Must(200, "GET", countJoses, "")
 	if got := r.Must(400, "GET", "/api/user?filter=ends_with(email,x)", ""); !strings.Contains(got.Body, api.CodeNoSearch) {

@@ -15,6 +15,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/search"
@@ -525,7 +526,7 @@ func (w *queryWorld) connect(indexedFields []string) {
 	for i := range w.store.Layout.Nodes {
 		name := "db-" + strconv.Itoa(i)
 		link := newLink(name, never, nil)
-		link.version.Store(new(min(wire.Most, wire.FieldIndexes+w.random.Uint64N(3)))) // a third are not upgraded yet
+		link.version.Store(new(min(wire.Most, capability.FieldIndexFrames+w.random.Uint64N(3)))) // a third are not upgraded yet
 		set.Nodes = append(set.Nodes, Node{Name: name, Links: []*Link{link}})
 	}
 	w.router = &Router{Config: Config{Deadline: never, Try: never, SlowRequest: never, Links: 1}, Layout: w.store.Layout,

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"tandem/gateway/api"
-	"tandem/shard"
+	"tandem/internal/capability"
 	"tandem/wire"
 )
 
@@ -35,8 +35,8 @@ func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message 
 	m := out.scratch
 	*m = *r.message
 	m.ID = out.lastID
-	m.Deadline = r.attempt.startBy + s.clockOffset // on the node's clock; only write frames carry this field
-	if s.codec.Version() < shard.PrivateSince {    // nothing is private yet, and the node may reject the bit
+	m.Deadline = r.attempt.startBy + s.clockOffset        // on the node's clock; only write frames carry this field
+	if s.codec.Version() < capability.PrivateAttributes { // nothing is private yet, and the node may reject the bit
 		m.Fields &^= wire.ErasesPrivate
 	}
 	if r.conditions != nil {

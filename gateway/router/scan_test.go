@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"tandem/gateway/api"
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
@@ -55,8 +56,8 @@ func TestParametersOfProtocol5StillReachItsNodes(t *testing.T) {
 		"created_before": {"2027-01-31"}, "updated_after": {"2026-01-31"}})
 	j := NewJob(&q, Caller{})
 
-	if got := searchVersion(scanFrame(&j, &q.Search)); got != wire.Attributes {
-		t.Errorf("the search needs protocol %d, want %d", got, wire.Attributes)
+	if got := searchVersion(scanFrame(&j, &q.Search)); got != capability.AttributeFrames {
+		t.Errorf("the search needs protocol %d, want %d", got, capability.AttributeFrames)
 	}
 	if got := reflect.TypeFor[wire.Query]().NumField(); got != 5 {
 		t.Errorf("wire.Query has %d fields, but its codec is frozen at 5; add a row to api.Parameters instead", got)

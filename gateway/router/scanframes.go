@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"tandem/gateway/api"
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
@@ -61,7 +62,7 @@ func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFr
 		own := selection
 		own.Above = []byte(rest.above)
 		m := &wire.Message{Kind: wire.Search, Shard: uint64(s), After: []byte(rest.after), Selection: &own}
-		if own.Index != "" && protocolOf(&set.Nodes[node]) >= wire.SharedSearches {
+		if own.Index != "" && protocolOf(&set.Nodes[node]) >= capability.SharedSearches {
 			m.Set, m.Limit = []uint64{m.Shard}, uint64(room)
 			m.Shard, m.Wasted = uint64(firstUnfinished(progress)), progress.wasted
 			m.More = j.query.ForbidsScan
@@ -135,14 +136,14 @@ func fitToOneShard(j *Job, m *wire.Message, room int) {
 // with ErrNoSearch.
 func searchVersion(m *wire.Message) uint64 {
 	if m.Query != nil {
-		return wire.Attributes
+		return capability.AttributeFrames
 	}
 
-	version := uint64(wire.Selections)
+	version := uint64(capability.Selections)
 	if len(m.Set) > 0 {
-		version = wire.SharedSearches
+		version = capability.SharedSearches
 	} else if m.Selection.Index != "" {
-		version = wire.FieldIndexes
+		version = capability.FieldIndexFrames
 	}
 	for _, t := range m.Selection.Terms {
 		version = max(version, search.OperatorOf(t.Op).Since)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/internal/capability"
 	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/shard"
@@ -52,8 +53,9 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 		}
 
 		up := connectedNodes(wiring)
+		running := t.Operation.Kind != shard.NoOperation
 		switch {
-		case c.cancel && state.Version >= shard.RecoverySince:
+		case c.cancel && state.Version >= capability.ExtendedOperations:
 			t, err = shard.Undo(t, state.Views, state.Members)
 		case c.cancel:
 			t, err = shard.Cancel(t, state.Views, state.Members, up)
@@ -63,9 +65,10 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 			t, err = shard.TakeAddress(t, c.Name, c.Address)
 		case c.Kind == shard.NoOperation:
 			t, err = shard.SetAddress(t, c.Name, c.Address)
-		case c.Kind == shard.ReplaceNode && t.Operation.Kind != shard.NoOperation && state.Version < shard.SafeRepairSince:
+		case c.Kind == shard.ReplaceNode && running && state.Version < capability.ReplacingJoiners:
 			err = fmt.Errorf("another operation (%s) is running, and its joining node cannot be replaced before protocol "+
-				"version %d is active; wait for it or cancel it", shard.OperationNames[t.Operation.Kind], shard.SafeRepairSince)
+				"version %d is active; wait for it or cancel it", shard.OperationNames[t.Operation.Kind],
+				capability.ReplacingJoiners)
 		default:
 			t, err = shard.Begin(t, c.Intent, state.Views, up, state.Version)
 		}
@@ -82,7 +85,7 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 			return textapi.ChangeResult{Code: textapi.Refused, Error: reason}
 		}
 
-		upgrades := state.Version < shard.ResizesSince
+		upgrades := state.Version < capability.Resizes
 		result.Upgrades = result.Upgrades || upgrades
 		if balanced := c.Kind == shard.Rebalance && t.Operation.Kind == shard.NoOperation; c.dryRun || balanced {
 			result.Applied = !c.dryRun
@@ -94,7 +97,7 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 		proposed = &t
 		entry := views.TopologyEntry(&t)
 		if upgrades {
-			entry = views.EncodeEntry(views.EntryVersion, shard.ResizesSince)
+			entry = views.EncodeEntry(views.EntryVersion, capability.Resizes)
 		}
 		bus.Offer(wiring.Views.Entries, entry)
 	}
@@ -176,7 +179,7 @@ func parseChange(args []string) (change, error) {
 // to handle a change of the cluster's nodes.
 func checkReleases(wiring *bus.Wiring, state *views.State) error {
 	for node, version := range state.Speaks {
-		if state.Version < shard.ResizesSince && version < shard.ResizesSince {
+		if state.Version < capability.Resizes && version < capability.Resizes {
 			return fmt.Errorf("%s last ran a release that does not support adding or removing nodes, or has not started "+
 				"yet; upgrade and start every node first", bus.NodeName(&wiring.Node, node))
 		}

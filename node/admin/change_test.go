@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/shard"
@@ -43,7 +44,7 @@ func TestCommandsOutlastAnElection(t *testing.T) {
 }
 
 func TestFieldIndexesNeedProtocol9(t *testing.T) {
-	state := &views.State{Version: shard.FieldIndexesSince - 1, IndexRevision: 2}
+	state := &views.State{Version: capability.FieldIndexes - 1, IndexRevision: 2}
 
 	for create, want := range map[bool]textapi.IndexResult{
 		true:  {Code: textapi.Refused, Error: noFieldIndexesYet},
@@ -63,7 +64,7 @@ func TestFieldIndexesNeedProtocol9(t *testing.T) {
 }
 
 func TestNestedIndexesNeedProtocol10(t *testing.T) {
-	state := &views.State{Version: shard.NestedIndexesSince - 1, IndexRevision: 2}
+	state := &views.State{Version: capability.NestedIndexes - 1, IndexRevision: 2}
 	if entry, result := stepIndex(state, state, "attributes.a.b", true); entry != nil || result.Error != noNestedIndexesYet {
 		t.Errorf("before the activation: got the entry %x and the result %+v, want a refusal", entry, result)
 	}

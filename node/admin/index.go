@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/node/status"
 	"tandem/node/store"
@@ -31,13 +32,13 @@ func handleIndexList(wiring *bus.Wiring, _ []string) any {
 
 	replicas := status.Replicas(&wiring.Node, &wiring.Replicas)
 	list := textapi.IndexList{Revision: report.State.IndexRevision}
-	if report.State.Version < shard.IndexesSince {
+	if report.State.Version < capability.Indexes {
 		list.Unsupported = noIndexesYet
 	}
-	if report.State.Version < shard.FieldIndexesSince {
+	if report.State.Version < capability.FieldIndexes {
 		list.FieldsUnsupported = noFieldIndexesYet
 	}
-	if report.State.Version < shard.NestedIndexesSince {
+	if report.State.Version < capability.NestedIndexes {
 		list.NestedUnsupported = noNestedIndexesYet
 	}
 

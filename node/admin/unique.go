@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 
+	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/views"
@@ -25,7 +26,7 @@ func handleUniqueList(wiring *bus.Wiring, _ []string) any {
 
 	all := &report.State.Constraints
 	list := textapi.UniqueList{Revision: all.Revision, Constraints: []textapi.Constraint{}}
-	if report.State.Version < shard.UniqueSince {
+	if report.State.Version < capability.Unique {
 		list.Unsupported = noConstraintsYet
 	}
 
@@ -67,9 +68,9 @@ func constraintStep(keepOptions bool) changeStep {
 		}
 
 		switch {
-		case !create && first.Version < shard.UniqueSince:
+		case !create && first.Version < capability.Unique:
 			result = &textapi.IndexResult{}
-		case first.Version < shard.UniqueSince:
+		case first.Version < capability.Unique:
 			result = &textapi.IndexResult{Code: textapi.Refused, Error: noConstraintsYet}
 		case all.Revision > before.Revision && latestEnabled(all, scope) == goal && begun:
 			result = &textapi.IndexResult{Revision: all.Revision, Changed: latestEnabled(before, scope) != goal}
@@ -78,7 +79,7 @@ func constraintStep(keepOptions bool) changeStep {
 		case !fits:
 			result = &textapi.IndexResult{Code: textapi.Refused,
 				Error: fmt.Sprintf("at most %d fields can be unique; drop a constraint first", shard.MaxConstraints)}
-		case now.Version < needs && needs == shard.ElementsSince:
+		case now.Version < needs && needs == capability.UniqueElements:
 			result = &textapi.IndexResult{Code: textapi.Refused, Error: noElementsYet}
 		case now.Version < needs:
 			result = &textapi.IndexResult{Code: textapi.Refused, Error: noOptionsYet}

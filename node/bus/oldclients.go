@@ -1,6 +1,7 @@
 package bus
 
 import (
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -9,7 +10,7 @@ import (
 // versions cannot carry attributes, and a user without them would be a wrong result, so such a client gets an error
 // instead (rule R66). ForVersion may modify m.
 func ForVersion(m *wire.Message, version uint64) *wire.Message {
-	if version >= wire.Attributes {
+	if version >= capability.AttributeFrames {
 		return m
 	}
 

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -38,10 +39,10 @@ func TestOldClientsNeverGetAUserWithoutItsAttributes(t *testing.T) {
 			c.want = &c.sent
 		}
 
-		if got := ForVersion(new(c.sent), wire.Attributes-1); !reflect.DeepEqual(got, c.want) {
+		if got := ForVersion(new(c.sent), capability.AttributeFrames-1); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: an old client gets %+v, want %+v", name, got, c.want)
 		}
-		if got := ForVersion(new(c.sent), wire.Attributes); !reflect.DeepEqual(*got, c.sent) {
+		if got := ForVersion(new(c.sent), capability.AttributeFrames); !reflect.DeepEqual(*got, c.sent) {
 			t.Errorf("%s: a current client gets %+v, want the frame unchanged", name, got)
 		}
 	}

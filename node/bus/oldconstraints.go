@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
@@ -18,9 +19,9 @@ import (
 // Before version 8, a gateway's lookup would miss the elements of an array. It is therefore never told that such a
 // constraint is verified (rule R106).
 func ConstraintsFor(all *shard.Constraints, version uint64) (list []wire.Constraint) {
-	crowded := version < shard.OptionsSince && len(all.List) > wire.MaxConstraintsIn5
+	crowded := version < capability.ConstraintOptions && len(all.List) > wire.MaxConstraintsIn5
 	for _, c := range all.List {
-		if version < shard.ElementsSince && c.State == shard.Verified && shard.HasOption(c.Field, shard.Each) {
+		if version < capability.UniqueElements && c.State == shard.Verified && shard.HasOption(c.Field, shard.Each) {
 			c.State = shard.Checking
 		}
 		if !crowded || c.State != shard.Dropping {
@@ -44,7 +45,7 @@ func ConstraintsFor(all *shard.Constraints, version uint64) (list []wire.Constra
 // RefuseOldLookup returns the error frame for a search that stands in for a lookup which the sender's protocol version
 // cannot make, or nil. Its caller would take an empty page to mean that nobody has the value.
 func RefuseOldLookup(all *shard.Constraints, version uint64, m *wire.Message) *wire.Message {
-	if m.Kind != wire.Search || version >= shard.ElementsSince {
+	if m.Kind != wire.Search || version >= capability.UniqueElements {
 		return nil
 	}
 
@@ -55,7 +56,7 @@ func RefuseOldLookup(all *shard.Constraints, version uint64, m *wire.Message) *w
 		isUsable := func(k wire.Constraint) bool { return k.State != shard.Dropping && k.Field == field }
 
 		var misses bool
-		if version < shard.OptionsSince {
+		if version < capability.ConstraintOptions {
 			misses = c.State != shard.Dropping && slices.ContainsFunc(m.Query.Attributes, isSought) &&
 				!slices.ContainsFunc(known, isUsable)
 		} else if shard.HasOption(c.Field, shard.Each) && m.Selection != nil { // the sender compares the whole array

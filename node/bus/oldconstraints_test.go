@@ -3,6 +3,7 @@ package bus
 import (
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
@@ -15,8 +16,8 @@ func TestOlderGatewayNeverLooksUpAnElement(t *testing.T) {
 			Selection: &wire.Selection{Terms: []search.Term{{Field: search.Path("", key), Op: op, Value: `"x"`, Then: 1}}}}
 	}
 
-	for version := uint64(shard.UniqueSince); version <= wire.Most; version++ {
-		isOld := version < shard.ElementsSince
+	for version := uint64(capability.Unique); version <= wire.Most; version++ {
+		isOld := version < capability.UniqueElements
 		if got := ConstraintsFor(all, version)[0]; (got.State == shard.Checking) != isOld {
 			t.Errorf("version %d is told of %+v", version, got)
 		}
@@ -27,7 +28,7 @@ func TestOlderGatewayNeverLooksUpAnElement(t *testing.T) {
 			t.Errorf("version %d cannot search for another attribute", version)
 		}
 	}
-	if RefuseOldLookup(all, shard.OptionsSince, searchFor("logins", search.Has)) != nil {
+	if RefuseOldLookup(all, capability.ConstraintOptions, searchFor("logins", search.Has)) != nil {
 		t.Error("a scan that looks at the elements is refused")
 	}
 }

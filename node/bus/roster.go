@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/views"
 )
@@ -57,7 +58,7 @@ func AdoptRoster(node *Node, roster shard.Roster) {
 // remembers the latest recovery, and restarts a process that has adopted a list from before it (rule R99).
 func SharesRoster(node *Node, theirs *shard.Greeting) bool {
 	heard := *node.Recovery.Load()
-	outdated := theirs.Most >= shard.HealingSince && theirs.Recovered < heard
+	outdated := theirs.Most >= capability.RecoveryGreeting && theirs.Recovered < heard
 	if theirs.Role != shard.RoleNode || theirs.Incarnation == [16]byte{} || outdated {
 		return false
 	}

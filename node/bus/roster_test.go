@@ -4,6 +4,7 @@ import (
 	"sync"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/internal/proc"
 	"tandem/node/config"
 	"tandem/shard"
@@ -77,7 +78,7 @@ func TestOnlyANodeOfAKnownClusterSharesItsRoster(t *testing.T) {
 		{shard.RoleNode, 1, 5, 3},
 		{shard.RoleNode, 1, 0, 3}, // it predates the previous peer
 	} {
-		theirs := &shard.Greeting{Most: shard.HealingSince, Role: c.role, Recovered: c.recovered,
+		theirs := &shard.Greeting{Most: capability.RecoveryGreeting, Role: c.role, Recovered: c.recovered,
 			Incarnation: [16]byte{c.incarnation}, Roster: shard.Roster{Revision: uint64(i + 1)}}
 		if SharesRoster(node, theirs) {
 			AdoptRoster(node, theirs.Roster)

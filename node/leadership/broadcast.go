@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/shard"
@@ -71,7 +72,7 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 // protocol version is too old for the topology frame, the gateway is disconnected instead, and its next handshake tells
 // it why.
 func sendViews(conn *bus.Conn, cluster *wire.Message, state *views.State) {
-	if cluster != nil && conn.Codec.Version() < wire.Resizes {
+	if cluster != nil && conn.Codec.Version() < capability.ClusterFrame {
 		conn.Raw.Close()
 		return
 	}

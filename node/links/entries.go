@@ -1,6 +1,7 @@
 package links
 
 import (
+	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/node/disk"
 	"tandem/shard"
@@ -28,7 +29,7 @@ func sendEntries(c *catchUpSession, request bus.CatchUp) int {
 	}
 
 	var frames []*wire.Message
-	if request.Version >= wire.Verifies {
+	if request.Version >= capability.AgesFrame {
 		frames = append(frames, agesFrame(request))
 	}
 	for rest := entries; len(rest) > 0; {

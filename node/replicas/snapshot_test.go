@@ -4,6 +4,7 @@ import (
 	"sync"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
@@ -18,7 +19,7 @@ import (
 func TestANodeStagesOneSnapshotAtATime(t *testing.T) {
 	const shards = 4
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
-	w.State.Store(&views.State{Version: shard.SafeRepairSince})
+	w.State.Store(&views.State{Version: capability.StagedSnapshots})
 	leader := &bus.Conn{Codec: wire.NewCodec(), Out: make(chan bus.Responses, 1<<10)}
 
 	loops := &bus.Replicas{Loops: make([]*bus.ReplicaLoop, shards)}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/node/admin"
 	"tandem/node/bus"
@@ -71,7 +72,7 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message) *wire.Message
 	theirs := peer.Hear(m)
 
 	mismatch, text := shard.Fits(mine, theirs, "")
-	if mismatch == "" && theirs.Most < shard.PrivateSince && len(node.Private.Load().Keys) > 0 {
+	if mismatch == "" && theirs.Most < capability.PrivateAttributes && len(node.Private.Load().Keys) > 0 {
 		mismatch = shard.OtherVersion
 		text = errCannotHide.Error()
 	}
@@ -101,7 +102,7 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message) *wire.Message
 func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.Conn, hello *wire.Message) func() {
 	name := hello.Greeting.Role + " " + hello.Greeting.Name
 	info := bus.ConnInfo{Remote: conn.Raw.RemoteAddr().String(), Protocol: "frames", Caller: name,
-		OldGateway: !isFromNode(conn) && conn.Codec.Version() < wire.Resizes}
+		OldGateway: !isFromNode(conn) && conn.Codec.Version() < capability.ClusterFrame}
 	clients.ConnEvents <- bus.ConnEvent{Raw: conn.Raw, Info: info}
 
 	mine := bus.Handshake(node)

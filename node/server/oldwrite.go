@@ -1,6 +1,7 @@
 package server
 
 import (
+	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/node/reserve"
 	"tandem/shard"
@@ -13,10 +14,10 @@ import (
 // fieldsForVersion returns the field bits of a write, with those that say what a sender with the given protocol version
 // does not know of.
 func fieldsForVersion(fields uint8, version uint64) uint8 {
-	if version < wire.Attributes {
+	if version < capability.AttributeFrames {
 		fields = fields&(wire.HasName|wire.HasEmail|wire.HasGroup) | shard.OldClient
 	}
-	if version < shard.PrivateSince { // the leader may know of private attributes before this node
+	if version < capability.PrivateAttributes { // the leader may know of private attributes before this node
 		fields |= shard.NoPrivate
 	}
 
@@ -25,7 +26,7 @@ func fieldsForVersion(fields uint8, version uint64) uint8 {
 
 // mustReserveFor reports whether this node must reserve the unique values of a write, because its sender cannot.
 func mustReserveFor(node *bus.Node, conn *bus.Conn, op wire.Op) bool {
-	if conn.Codec.Version() >= wire.Unique || op == wire.Delete {
+	if conn.Codec.Version() >= capability.UniqueFrames || op == wire.Delete {
 		return false
 	}
 

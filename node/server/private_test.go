@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/wire"
@@ -14,8 +15,8 @@ import (
 
 func TestPrivateKeysTravelAheadOfUsers(t *testing.T) {
 	for version, want := range map[uint64][]wire.Kind{
-		shard.PrivateSince:     {wire.Welcome, wire.Private, wire.Private, wire.Outcome},
-		shard.PrivateSince - 1: {wire.Welcome},
+		capability.PrivateAttributes:     {wire.Welcome, wire.Private, wire.Private, wire.Outcome},
+		capability.PrivateAttributes - 1: {wire.Welcome},
 	} {
 		node := &bus.Node{Private: new(atomic.Pointer[shard.Private])}
 		node.Private.Store(&shard.Private{Revision: 1})

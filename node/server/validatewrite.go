@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/attributes"
@@ -48,9 +49,9 @@ func checkWrite(conn *bus.Conn, m *wire.Message) error {
 	switch m.Op {
 	case wire.Create, wire.Update, wire.Delete:
 	case wire.Replace, wire.Reserve, wire.Fence:
-		if conn.Codec.Version() < wire.Attributes {
+		if conn.Codec.Version() < capability.AttributeFrames {
 			return fmt.Errorf("the operations replace, reserve and fence need a connection with protocol version %d",
-				wire.Attributes)
+				capability.AttributeFrames)
 		}
 	default:
 		return fmt.Errorf("expected a write operation from 1 to 6, found %d", m.Op)

@@ -12,7 +12,7 @@ import (
 // Users, events and log entries are stored as msgpack arrays. From StagingFormat on, each may end in an extension: the
 // user's creation time, the ms from then to its last update, and its attributes if it has any. The difference takes one
 // byte for a user that was never updated. Without times and attributes there is no extension, so earlier releases can
-// read all that a node stores until the cluster activates shard.AttributesSince.
+// read all that a node stores until the cluster activates capability.Attributes.
 
 const (
 	timeFields = 2

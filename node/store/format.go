@@ -20,20 +20,20 @@ const Format = 5
 // releases.
 const ExtendedFormat = 6
 
-// StagingFormat is the format of a directory whose cluster has activated shard.SafeRepairSince. It includes
+// StagingFormat is the format of a directory whose cluster has activated capability.StagedSnapshots. It includes
 // ExtendedFormat. In addition, a shard's column family may have its alternate name, and a staged copy beside it, and
 // users have times and attributes.
 const StagingFormat = 7
 
-// OverlapFormat is the format of a directory whose cluster has activated shard.OverlapSince. It includes StagingFormat.
-// In addition, writes to the WAL may have overlapped.
+// OverlapFormat is the format of a directory whose cluster has activated capability.OverlappingWrites. It includes
+// StagingFormat. In addition, writes to the WAL may have overlapped.
 const OverlapFormat = 8
 
-// FieldIndexFormat is the format of a directory whose cluster has activated shard.FieldIndexesSince. It includes
+// FieldIndexFormat is the format of a directory whose cluster has activated capability.FieldIndexes. It includes
 // OverlapFormat. In addition, there may be field indexes, and entries with their old values.
 const FieldIndexFormat = 9
 
-// SparseIndexFormat is the format of a directory whose cluster has activated shard.SparseIndexesSince. It includes
+// SparseIndexFormat is the format of a directory whose cluster has activated capability.SparseIndexes. It includes
 // FieldIndexFormat. In addition, an index may be sparse, and may be on a nested attribute.
 const SparseIndexFormat = 10
 

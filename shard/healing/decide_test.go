@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/space"
 	"tandem/shard/views"
@@ -23,7 +24,7 @@ func withDeadNode(nodes int) (*views.State, Survey) {
 		survey.Room[node] = 1 << 40
 	}
 
-	state := &views.State{Version: shard.HealingSince, Topology: shard.FoundingTopology(l, slots)}
+	state := &views.State{Version: capability.Healing, Topology: shard.FoundingTopology(l, slots)}
 	for s := range l.Shards {
 		v := shard.InitialView(l, s)
 		if other := shard.PeerIn(v, 1); other != shard.NoNode {
@@ -84,7 +85,7 @@ func TestANodeGetsItsShareAfterTenMinutes(t *testing.T) {
 func TestWhyHealingWaits(t *testing.T) {
 	for want, change := range map[string]func(*views.State, Survey){
 		"":                  func(s *views.State, _ Survey) { s.Topology.Zones = shard.Zones{"a", "b", "c", "b"} },
-		"not active":        func(s *views.State, _ Survey) { s.Version = shard.RecoverySince },
+		"not active":        func(s *views.State, _ Survey) { s.Version = capability.Healing - 1 },
 		"another operation": func(s *views.State, _ Survey) { s.Topology.Operation.Kind = shard.AddNode },
 		"db-0 needs":        func(_ *views.State, s Survey) { s.Room[0], s.Room[2], s.Room[3] = 1<<20, 0, 0 },
 		"does not respond":  func(_ *views.State, s Survey) { clear(s.Room) },

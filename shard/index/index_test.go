@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
 )
@@ -127,7 +128,7 @@ func drawEnabled(rng *rand.Rand, fields Fields) Enabled {
 
 	// A cluster activates sparse indexes only once. Drawing the version each time interrupts more backfills with it.
 	enabled := Enable(shard.IndexSet(rng.IntN(int(both)+1)), fields)
-	enabled.Sparse = SparseSlots(&fields, shard.SparseIndexesSince-rng.Uint64N(2))
+	enabled.Sparse = SparseSlots(&fields, capability.SparseIndexes-rng.Uint64N(2))
 
 	return enabled
 }
@@ -221,7 +222,7 @@ func TestAnIndexKeepsItsKindUntilItIsCleared(t *testing.T) {
 	const slot = shard.NumIndexes
 	dense := Enable(both, Fields{slot: "attributes.org", "created"})
 	sparse := dense
-	sparse.Sparse = SparseSlots(&dense.Fields, shard.SparseIndexesSince)
+	sparse.Sparse = SparseSlots(&dense.Fields, capability.SparseIndexes)
 	finishTasks := func(s State) State {
 		for task := NextTask(s, sparse); task.Action != Idle; task = NextTask(s, sparse) {
 			s = Finish(s, &task)

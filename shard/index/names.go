@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
 )
@@ -24,12 +25,12 @@ func IsNested(name string) bool { return strings.Count(name, ".") > 1 }
 func Since(name string) uint64 {
 	switch {
 	case IsNested(name):
-		return shard.NestedIndexesSince
+		return capability.NestedIndexes
 	case IsField(name):
-		return shard.FieldIndexesSince
+		return capability.FieldIndexes
 	}
 
-	return shard.IndexesSince
+	return capability.Indexes
 }
 
 // CheckName returns a shard.ErrIndexName unless an index can have a name.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -48,7 +49,7 @@ func Enable(builtIn shard.IndexSet, fields Fields) Enabled {
 // on names and times stay dense: nearly every user has them, and an ordered list then never needs a scan.
 func SparseSlots(fields *Fields, version uint64) (sparse Set) {
 	for i := range Slots {
-		if version >= shard.SparseIndexesSince && strings.HasPrefix(fields[i], shard.AttributePrefix) {
+		if version >= capability.SparseIndexes && strings.HasPrefix(fields[i], shard.AttributePrefix) {
 			sparse |= Bit(i)
 		}
 	}

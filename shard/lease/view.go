@@ -1,6 +1,9 @@
 package lease
 
-import "tandem/shard"
+import (
+	"tandem/internal/capability"
+	"tandem/shard"
+)
 
 // onViews adopts every view that is later than the known one, and passes it to the replica. preferred has each shard's
 // preferred leader.
@@ -10,7 +13,7 @@ func onViews(p *Session, e *Event, preferred []int, out []Effect) []Effect {
 	}
 
 	// The replicas of the shards in which this node has no role are told when they may first be named as witnesses.
-	witnesses := p.Timing.AloneAfter > 0 && e.Version >= shard.WitnessesSince
+	witnesses := p.Timing.AloneAfter > 0 && e.Version >= capability.Witnesses
 	announcesWitnesses := witnesses && !p.Witnesses && p.Peer == p.Self
 	p.Witnesses = witnesses
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -44,7 +45,7 @@ func TestAWitnessThatMissedAnEpochSetsItsSuffixAside(t *testing.T) {
 	} {
 		next := &NewView{View: shard.View{Epoch: c.epoch, Backup: 1, InSync: true}, Tenure: shard.Tenure{Unbroken: c.unbroken}}
 		_, effects := drive(New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, Marker: 2, End: 9}}, 0),
-			Event{Kind: ViewLearnt, Now: 1, Features: FeaturesOf(shard.HealingSince), Learnt: next}, Event{Kind: SuffixDropDue})
+			Event{Kind: ViewLearnt, Now: 1, Features: FeaturesOf(capability.Healing), Learnt: next}, Event{Kind: SuffixDropDue})
 		if got := lastEffect(t, effects, Drop); got.Aside != c.aside || got.AsideKind != c.kind {
 			t.Errorf("%s: got aside %t and the kind %d", name, got.Aside, got.AsideKind)
 		}

@@ -3,12 +3,13 @@ package replica
 import (
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
 func TestASuffixIsSetAsideUnlessItsShardIsInSync(t *testing.T) {
 	learn := func(v shard.View) Event {
-		return Event{Kind: ViewLearnt, Now: 1, Features: Features{Recovery: true}, Learnt: &NewView{View: v}}
+		return Event{Kind: ViewLearnt, Now: 1, Features: Features{SettingAside: true}, Learnt: &NewView{View: v}}
 	}
 
 	for _, inSync := range []bool{false, true} {
@@ -31,7 +32,7 @@ func TestCorruptCopyGoesOnlyOnARecentRequest(t *testing.T) {
 		r.PositionRequests = PositionRequests{Newest: PositionRequest{Epoch: 2}, ArrivedAt: 1}
 		r.Stream.Number = 1
 
-		out := dropCorruptCopy(&r, &Event{Now: 1 + age, Features: FeaturesOf(shard.RecoverySince)}, nil)
+		out := dropCorruptCopy(&r, &Event{Now: 1 + age, Features: FeaturesOf(capability.ProvenCopies)}, nil)
 		if dropped := len(out) > 0 && out[0].Kind == Drop; dropped != goes {
 			t.Errorf("%d ns after the request: got dropped = %t, want %t", age, dropped, goes)
 		}

@@ -129,7 +129,7 @@ func onBackupResponse(r *State, e *Event, out []Effect) []Effect {
 		if r.Repair.Busy && r.Repair.Snapshot {
 			r.Repair.Postponed = ""
 			out = append(out, Effect{Kind: SendNextChunk, To: r.View.Backup, Stream: r.Stream.Number})
-		} else if r.Repair.Owed && e.Features.Recovery {
+		} else if r.Repair.Owed && e.Features.RepairHoldsWAL {
 			out = append(out, Effect{Kind: HoldWAL, To: r.View.Backup, Stream: r.Stream.Number})
 		}
 

@@ -68,7 +68,7 @@ func TestDisputedBackupPostponesSnapshotUnlessEmpty(t *testing.T) {
 		"empty":    {true, true},
 	} {
 		r, first := askedBackup(), begin
-		r.Scrub.Dispute, first.Features.SafeRepair = "they differ", c.staged
+		r.Scrub.Dispute, first.Features.StagedSnapshots = "they differ", c.staged
 		if c.empty {
 			r.Log = Log{}
 		}

@@ -4,12 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
 // fromStream returns an event that the leader of the view alone sends in a cluster with staged snapshots.
 func fromStream(e Event) Event {
-	e.Caller, e.Epoch, e.Features.SafeRepair = "stream", alone.Epoch, true
+	e.Caller, e.Epoch, e.Features.StagedSnapshots = "stream", alone.Epoch, true
 	return e
 }
 
@@ -158,7 +159,7 @@ func TestAPromotedBackupKeepsNothingOfItsRole(t *testing.T) {
 
 func TestASnapshotIsReadBackBeforeItCounts(t *testing.T) {
 	last := end
-	last.Features.Recovery = true
+	last.Features.ReadBacks = true
 	read := Event{Kind: SnapshotRead, Serial: 1, Digest: shard.DigestOf(someUsers.Snapshot.Records)}
 	advances := Event{Kind: SnapshotRead, Serial: 1, Partial: true, Now: StallFor}
 
@@ -241,7 +242,7 @@ func TestALearnerWithoutRoomIsRetriedInItsEpoch(t *testing.T) {
 	for now := int64(second); now < StallFor; now += StallFor / 5 {
 		var effects []Effect
 		r, effects = drive(r, Event{Kind: PeerStreamError, Now: now, Node: 2, Stream: 2, Epoch: 2, Refusal: shard.Busy,
-			Reason: "no room", Features: FeaturesOf(shard.HealingSince)}, Event{Kind: Ticked, Now: now + StallFor/10})
+			Reason: "no room", Features: FeaturesOf(capability.LearnerRetries)}, Event{Kind: Ticked, Now: now + StallFor/10})
 		if count(effects, SendSnapshot) != 1 || notices(effects, shard.LearnerFailed) > 0 {
 			t.Fatalf("after %d s: got the effects %+v, want only another snapshot", now/second, effects)
 		}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 
 	"golang.org/x/text/unicode/norm"
+
+	"tandem/internal/capability"
 )
 
 // Op is the operator of a term, as it is sent to a node.
@@ -56,19 +58,19 @@ type Operator struct {
 
 // Operators is the one list of operators. The lexer, its messages, validation and the choice of nodes follow from it.
 var Operators = []Operator{
-	{Op: Equal, Name: "=", Family: Equality, Since: 6, folds: true, test: equals},
-	{Op: NotEqual, Name: "!=", Family: Equality, Since: 6, folds: true, test: differs},
-	{Op: Less, Name: "<", Family: Ordering, Since: 6, test: isInOrder},
-	{Op: Less | Equal, Name: "<=", Family: Ordering, Since: 6, test: isInOrder},
-	{Op: Greater, Name: ">", Family: Ordering, Since: 6, test: isInOrder},
-	{Op: Greater | Equal, Name: ">=", Family: Ordering, Since: 6, test: isInOrder},
-	{Op: Has, Name: ":", Family: Equality, Since: 6, folds: true, members: true, test: equals},
-	{Op: Present, Family: Equality, Since: 6, members: true, test: isPresent},
-	{Op: HasText, Family: Equality, Since: 6, folds: true, members: true, test: isSpeltAlike},
-	{Op: HasLooseText, Family: Equality, Since: 6, folds: true, members: true, test: isSpeltAlike},
-	{Op: Contains, Family: Words, Since: 6}, // it has no field, so Matches tests it
-	{Op: StartsWith, Name: "starts_with", Family: Function, Since: 7, folds: true, test: startsWith},
-	{Op: EndsWith, Name: "ends_with", Family: Function, Since: 7, folds: true, test: endsWith},
+	{Op: Equal, Name: "=", Family: Equality, Since: capability.Selections, folds: true, test: equals},
+	{Op: NotEqual, Name: "!=", Family: Equality, Since: capability.Selections, folds: true, test: differs},
+	{Op: Less, Name: "<", Family: Ordering, Since: capability.Selections, test: isInOrder},
+	{Op: Less | Equal, Name: "<=", Family: Ordering, Since: capability.Selections, test: isInOrder},
+	{Op: Greater, Name: ">", Family: Ordering, Since: capability.Selections, test: isInOrder},
+	{Op: Greater | Equal, Name: ">=", Family: Ordering, Since: capability.Selections, test: isInOrder},
+	{Op: Has, Name: ":", Family: Equality, Since: capability.Selections, folds: true, members: true, test: equals},
+	{Op: Present, Family: Equality, Since: capability.Selections, members: true, test: isPresent},
+	{Op: HasText, Family: Equality, Since: capability.Selections, folds: true, members: true, test: isSpeltAlike},
+	{Op: HasLooseText, Family: Equality, Since: capability.Selections, folds: true, members: true, test: isSpeltAlike},
+	{Op: Contains, Family: Words, Since: capability.Selections}, // it has no field, so Matches tests it
+	{Op: StartsWith, Name: "starts_with", Family: Function, Since: capability.Affixes, folds: true, test: startsWith},
+	{Op: EndsWith, Name: "ends_with", Family: Function, Since: capability.Affixes, folds: true, test: endsWith},
 }
 
 // OperatorOf describes op, with or without Caseless. It returns the zero value for an unknown one.

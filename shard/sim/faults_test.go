@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
@@ -298,7 +299,7 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 		return // another fault now could destroy the only complete copy of a shard
 	}
 	w.beforeWitnesses = slices.ContainsFunc(w.nodes, func(m *simNode) bool {
-		return m.up && m.learnt[m.number].Version < shard.WitnessesSince
+		return m.up && m.learnt[m.number].Version < capability.Witnesses
 	})
 	w.counters["fault: "+string(f)+when]++
 	w.tracef("FAULT %s: node %d (and %d), for %.1f ms", f, n.number, a.number, float64(lasts)/float64(ms))

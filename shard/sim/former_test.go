@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/views"
@@ -37,7 +38,7 @@ func (w *simWorld) noteService(n *simNode, r *replica.State, now int64) {
 // checkErasure checks that a node erases data only if the shard was just served from two replicas that contain it.
 // A copy that a verified snapshot replaces has checks of its own; see checkStaging and checkReadBack.
 func (w *simWorld) checkErasure(n *simNode, e *replica.Event, before *replica.State, fx *replica.Effect) {
-	if fx.Kind != replica.Drop && fx.Kind != replica.Wipe || !e.Features.Answers {
+	if fx.Kind != replica.Drop && fx.Kind != replica.Wipe || !e.Features.AskBeforeSuffixDrop {
 		return
 	}
 	if fx.Aside {
@@ -140,7 +141,7 @@ func (w *simWorld) removalsIn(n *simNode, out []views.Effect) (nodes []int) {
 // checkRemoval checks a Raft leader's proposal to remove a node. Every shard must just have been served, and the node
 // must have no copy left, unless that leader has not heard from it for a long time.
 func (w *simWorld) checkRemoval(leader, n *simNode) {
-	if leader.maxVersion < shard.AnswersSince { // the rule is new in that release
+	if leader.maxVersion < capability.AskBeforeSuffixDrop { // the rule is new in that release
 		return
 	}
 
@@ -166,7 +167,7 @@ func (w *simWorld) checkRemoval(leader, n *simNode) {
 // askIfServing passes a node's question to the leader of shard s.
 func (w *simWorld) askIfServing(n *simNode, s int, fx *replica.Effect) {
 	e := replica.Event{Kind: replica.FetchAsked, Shard: s, Epoch: fx.Epoch}
-	if n.maxVersion >= shard.AnswersSince || !w.plan.movable {
+	if n.maxVersion >= capability.AskBeforeSuffixDrop || !w.plan.movable {
 		e.Until = fx.At
 	}
 	w.toBackup(n, fx.To, fx.Stream, e)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/search"
@@ -38,7 +39,7 @@ func (w *simWorld) hasFields() bool { return w.hasIndexes() && !w.options.has(ea
 // changeFields creates and drops some field indexes. If it does both, a slot may pass to another field at once, as it
 // does for a node that skips a cluster state.
 func (w *simWorld) changeFields(fields index.Fields) index.Fields {
-	if !w.hasFields() || w.newest().Version < shard.FieldIndexesSince {
+	if !w.hasFields() || w.newest().Version < capability.FieldIndexes {
 		return fields
 	}
 

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/views"
@@ -111,13 +112,13 @@ func (w *simWorld) operate() {
 	})
 	changesMind := dead >= 0 || !w.loadEnded && w.chance(w.plan.cancels/6)
 	joining := shard.SlotWith(t.Slots, shard.SlotJoining)
-	canSupersede := joining >= 0 && len(shard.NamesOf(t.Slots)) < maxSimNodes && state.Version >= shard.SafeRepairSince
+	canSupersede := joining >= 0 && len(shard.NamesOf(t.Slots)) < maxSimNodes && state.Version >= capability.StagedSnapshots
 
 	switch {
 	case state.Version < w.nodes[0].maxVersion: // so that one version's rules hold for a whole operation
 	case t.Operation.Kind == shard.NoOperation && (!w.loadEnded || dead >= 0):
 		in := w.drawIntent(&t, dead)
-		if state.Version >= shard.RecoverySince {
+		if state.Version >= capability.ExtendedOperations {
 			w.begin(t, in, up)
 		} else {
 			w.propose(shard.Plan(t, in))
@@ -195,7 +196,7 @@ func (w *simWorld) begin(t shard.Topology, in shard.Intent, up []bool) bool {
 func (w *simWorld) cancel(t shard.Topology, up []bool) bool {
 	state := w.newest()
 	undone, err := shard.Undo(t, state.Views, state.Members)
-	if state.Version < shard.RecoverySince {
+	if state.Version < capability.ExtendedOperations {
 		undone, err = shard.Cancel(t, state.Views, state.Members, up)
 	}
 	if err != nil {
@@ -268,7 +269,7 @@ func (w *simWorld) lose(n *simNode) {
 	w.counters["resize: a node is lost"]++
 	w.kill(n, 0)
 	n.spare, n.dead, n.wasLost = true, true, true
-	if w.plan.single && w.newest().Version >= shard.SafeRepairSince {
+	if w.plan.single && w.newest().Version >= capability.StagedSnapshots {
 		member := n.member
 		w.after(goneAfter, func() { w.checkLostVote(member) })
 	}
@@ -343,7 +344,7 @@ func (w *simWorld) learnTopology(n *simNode, b views.State) {
 func (w *simWorld) checkVoters(c *views.Service, inherited int) {
 	t := &c.State.Topology
 	replaces := t.Operation.Kind == shard.ReplaceNode && !t.Operation.Cancelled
-	if replaces && c.State.Version >= shard.SafeRepairSince && len(c.Conf.Voters) > max(len(t.Ring), inherited) {
+	if replaces && c.State.Version >= capability.StagedSnapshots && len(c.Conf.Voters) > max(len(t.Ring), inherited) {
 		w.fail("R63: got the voters %x during a replacement in a ring of %d nodes", c.Conf.Voters, len(t.Ring))
 	}
 }

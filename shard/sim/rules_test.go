@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
@@ -81,7 +82,7 @@ func (w *simWorld) checkReplicaRules(n *simNode, e *replica.Event, before, r *re
 	}
 
 	givenUp := before.Damage.Reason != "" && r.Damage.Reason == "" && replica.HasRole(before) && r.View == before.View
-	if givenUp && e.Features.Recovery && r.PositionRequests.Newest.Epoch < r.View.Epoch {
+	if givenUp && e.Features.ProvenCopies && r.PositionRequests.Newest.Epoch < r.View.Epoch {
 		w.fail("R74: node %d gives up its corrupt copy of shard %d before a repair has begun", n.number, r.Shard)
 	}
 
@@ -121,7 +122,7 @@ func (w *simWorld) checkMoveBegins(s int, v shard.View) {
 // checkVotersLeft checks that the removal of a node, which the Raft leader c proposes, leaves enough voters.
 func (w *simWorld) checkVotersLeft(c *views.Service, node int) {
 	votes := slices.Contains(c.Conf.Voters, c.State.Members[node])
-	if votes && len(c.Conf.Voters) <= shard.MinNodes && c.State.Version >= shard.RecoverySince {
+	if votes && len(c.Conf.Voters) <= shard.MinNodes && c.State.Version >= capability.MajorityKept {
 		w.fail("R76: node %d is removed, although it is one of only %d voters", node, len(c.Conf.Voters))
 	}
 }

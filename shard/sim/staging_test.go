@@ -3,6 +3,7 @@ package sim
 import (
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
@@ -12,9 +13,9 @@ import (
 // versions, so there the seed decides, unless their version forbids an erasure in place (rule R74).
 func (w *simWorld) repairsSafely(n *simNode) bool {
 	if w.plan.movable {
-		return n.service.State.Version >= shard.SafeRepairSince
+		return n.service.State.Version >= capability.StagedSnapshots
 	}
-	return w.seed%16 != 6 || n.service.State.Version >= shard.AnswersSince
+	return w.seed%16 != 6 || n.service.State.Version >= capability.AskBeforeSuffixDrop
 }
 
 // describeRoom fills in what a node knows about its disk when a part of a snapshot arrives. In some runs the disk is

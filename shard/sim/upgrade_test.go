@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/views"
@@ -37,17 +38,17 @@ func (w *simWorld) fixedVersion() uint64 {
 	case mayBeOldest && (hasOldNodes || w.options.has(previous)):
 		return 0
 	case w.options.has(previous) && !w.hasUnique() && w.seed%8 == 5:
-		return shard.ResizesSince
+		return capability.Resizes
 	case w.options.has(previous):
-		return shard.SafeRepairSince
+		return capability.StagedSnapshots
 	case w.options.has(protocol6):
-		return shard.RecoverySince
+		return capability.OnlineLoss
 	case w.options.has(protocol7):
-		return shard.HealingSince
+		return capability.Healing
 	case w.options.has(protocol8):
-		return shard.ElementsSince
+		return capability.UniqueElements
 	case w.options.has(protocol9):
-		return shard.FieldIndexesSince
+		return capability.FieldIndexes
 	}
 
 	return shard.NewestVersion
@@ -121,7 +122,7 @@ func (w *simWorld) renew(n *simNode) {
 func (w *simWorld) includesAttributes(version uint64) bool {
 	switch {
 	case w.plan.movable, w.hasUnique():
-		return version >= shard.AttributesSince
+		return version >= capability.Attributes
 	case w.plan.raise > 0:
 		return version > views.InitialVersion
 	}

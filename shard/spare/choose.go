@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -96,7 +97,7 @@ func Choose(c *Survey) []Choice {
 
 		displacing := best.Member | shard.MemberOf(0, shard.Displaces) // that generation has all bits set
 		memberLost := !nodeLeft && !earlier && c.Copies[0][node].Health == shard.CopyLost
-		mayDisplace := memberLost && c.Version >= shard.AnswersSince && !slices.Contains(c.Replaced, displacing)
+		mayDisplace := memberLost && c.Version >= capability.RevivedStores && !slices.Contains(c.Replaced, displacing)
 
 		var temporary bool
 		switch {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -20,10 +21,6 @@ type Bootstrap struct {
 	Join    bool
 	Reason  string // what the store is waiting for, if it must wait
 }
-
-// foundsAnyVersionSince is the first protocol version whose binaries can found a cluster at another version than
-// InitialVersion. With an earlier founder, the cluster starts there, and raiseVersion takes it further.
-const foundsAnyVersionSince = 9
 
 // DecideBootstrap decides what the store self, which has no Raft state, must do (rule R14). greetings has the latest
 // handshake of each node.
@@ -76,8 +73,9 @@ func DecideBootstrap(l shard.Layout, self uint64, greetings []shard.Greeting) Bo
 		return Bootstrap{Reason: "all nodes have responded; waiting for node 0 to bootstrap the cluster"}
 	}
 
-	b := Bootstrap{Members: members, Tagged: shared >= shard.TaggedSince}
-	if shared >= foundsAnyVersionSince {
+	b := Bootstrap{Members: members, Tagged: shared >= capability.TaggedIncarnations}
+	// With an earlier founder, the cluster starts at InitialVersion, and raiseVersion takes it further.
+	if shared >= capability.FoundingAtAnyVersion {
 		b.Version = shared
 	}
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -99,9 +100,9 @@ func TestFoundersAgreeOnTheInitialState(t *testing.T) {
 		version uint64
 		tagged  bool
 	}{
-		{name: "a founder without tagged ETags", most: shard.TaggedSince - 1, version: InitialVersion},
-		{name: "the first with tagged ETags", most: shard.TaggedSince, version: InitialVersion, tagged: true},
-		{name: "the last that always starts low", most: foundsAnyVersionSince - 1, version: InitialVersion, tagged: true},
+		{name: "a founder without tagged ETags", most: capability.TaggedIncarnations - 1, version: InitialVersion},
+		{name: "the first with tagged ETags", most: capability.TaggedIncarnations, version: InitialVersion, tagged: true},
+		{name: "the last that always starts low", most: capability.FoundingAtAnyVersion - 1, version: InitialVersion, tagged: true},
 		{name: "equal founders", most: shard.NewestVersion, version: shard.NewestVersion, tagged: true},
 		{name: "a later founder", most: shard.NewestVersion + 1, version: shard.NewestVersion, tagged: true},
 	} {
@@ -128,7 +129,7 @@ func TestFoundersAgreeOnTheInitialState(t *testing.T) {
 				t.Error("a follower's initial state differs from node 0's")
 			}
 
-			// Releases before foundsAnyVersionSince derive this one.
+			// Releases before capability.FoundingAtAnyVersion derive this one.
 			released := shard.Incarnation(first.Members, state.Views)
 			if k.tagged {
 				released = shard.TaggedIncarnation(first.Members, state.Views)

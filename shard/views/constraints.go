@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -66,7 +67,7 @@ func applyConstraint(state State, numbers []uint64) (State, error) {
 func createConstraint(state *State, name string) {
 	all := &state.Constraints
 	needed, fits := shard.VersionToAdd(all, name)
-	if !fits || needed > max(state.Version, shard.UniqueSince) {
+	if !fits || needed > max(state.Version, capability.Unique) {
 		return
 	}
 	all.Revision++

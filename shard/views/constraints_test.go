@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -108,7 +109,7 @@ func salvagedStart(state State) []byte {
 	const nonce = 77
 	last := state.Starts[1]
 
-	return EncodeEntry(EntrySalvagedStart, state.Members[1], last.Number+1, nonce, shard.UniqueSince, last.Nonce)
+	return EncodeEntry(EntrySalvagedStart, state.Members[1], last.Number+1, nonce, capability.Unique, last.Nonce)
 }
 
 func TestEveryLossRechecksTheConstraints(t *testing.T) {
@@ -160,7 +161,7 @@ func TestRejoiningStoreCausesNoRecheck(t *testing.T) {
 func TestChangeOfOptions(t *testing.T) {
 	const grouped, caseless = "email" + shard.PerGroup, "email" + shard.IgnoreCase
 	state := someState()
-	state.Version = shard.ElementsSince
+	state.Version = capability.UniqueElements
 	create := func(state State, name string) [][]byte {
 		return [][]byte{CreateEntry(state.Constraints.Revision, name)}
 	}

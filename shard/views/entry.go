@@ -6,8 +6,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"tandem/internal/capability"
 	"tandem/internal/unpack"
-	"tandem/shard"
 )
 
 // entryFormat is the version of the encoding of a Raft log entry. An entry is a msgpack array of numbers: entryFormat,
@@ -78,21 +78,21 @@ var EntryRules = map[uint64]EntryRule{
 	EntryStart:   {Since: InitialVersion, Apply: applyStart},
 	EntryVersion: {Since: InitialVersion, Apply: applyVersion},
 
-	EntryTopology: {Since: shard.ResizesSince, Apply: applyTopology},
-	EntryLearner:  {Since: shard.ResizesSince, Apply: applyLearner},
-	EntryWitness:  {Since: shard.WitnessesSince, Apply: applyWitness},
-	EntryIndex:    {Since: shard.IndexesSince, Apply: applyIndex},
+	EntryTopology: {Since: capability.Resizes, Apply: applyTopology},
+	EntryLearner:  {Since: capability.Resizes, Apply: applyLearner},
+	EntryWitness:  {Since: capability.Witnesses, Apply: applyWitness},
+	EntryIndex:    {Since: capability.Indexes, Apply: applyIndex},
 
-	EntryConstraint:    {Since: shard.UniqueSince, Apply: applyConstraint},
-	EntrySalvagedStart: {Since: shard.UniqueSince, Apply: applySalvagedStart},
+	EntryConstraint:    {Since: capability.Unique, Apply: applyConstraint},
+	EntrySalvagedStart: {Since: capability.SalvagedStarts, Apply: applySalvagedStart},
 
-	EntryLoss:    {Since: shard.RecoverySince, Apply: applyLoss},
-	EntryPrivate: {Since: shard.PrivateSince, Apply: applyPrivate},
-	EntryZone:    {Since: shard.ZonesSince, Apply: applyZone},
+	EntryLoss:    {Since: capability.OnlineLoss, Apply: applyLoss},
+	EntryPrivate: {Since: capability.PrivateAttributes, Apply: applyPrivate},
+	EntryZone:    {Since: capability.Zones, Apply: applyZone},
 
-	EntryCheckpoint: {Since: shard.HealingSince, Apply: applyCheckpoint},
+	EntryCheckpoint: {Since: capability.Checkpoints, Apply: applyCheckpoint},
 
-	EntryFieldIndex: {Since: shard.FieldIndexesSince, Apply: applyFieldIndex},
+	EntryFieldIndex: {Since: capability.FieldIndexes, Apply: applyFieldIndex},
 }
 
 // entryNumbers prefixes the numbers of an entry with its format and kind.

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -51,7 +52,7 @@ func goldenBytes() map[string][]byte {
 
 	healing := resizedState()
 	healing.Topology.Operation.Healing = true
-	healing.Version = shard.HealingSince
+	healing.Version = capability.Checkpoints
 	healing.Checkpoints = []Checkpoint{{Member: members[1], Number: 9}}
 	healing.Tenures = nextTenures(&healing, healing.Views)
 
@@ -64,7 +65,7 @@ func goldenBytes() map[string][]byte {
 		"entry-witness":         packNumbers(proposalEntry(witnessProposals())),
 		"entry-index":           IndexEntry(7, "group", true),
 		"entry-constraint":      CreateEntry(7, "email"),
-		"entry-salvaged-start":  EncodeEntry(EntrySalvagedStart, members[1], start.Number, start.Nonce, shard.UniqueSince),
+		"entry-salvaged-start":  EncodeEntry(EntrySalvagedStart, members[1], start.Number, start.Nonce, capability.Unique),
 		"entry-loss":            LossEntry(2, 9, 1),
 		"entry-private":         PrivateEntry(shard.Private{Revision: 7, Keys: []string{"totp"}}, "password", true),
 		"entry-zone":            packNumbers(appendText(entryNumbers(EntryZone, members[1]), "a")),

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/index"
 )
@@ -125,16 +126,16 @@ func TestFirstFieldIndexesAreEnabledOnce(t *testing.T) {
 		}
 	}
 
-	restart(shard.FieldIndexesSince - 1)
+	restart(capability.FieldIndexes - 1)
 	check("before their protocol", inSlots())
 
-	restart(shard.FieldIndexesSince)
+	restart(capability.FieldIndexes)
 	check("a new cluster", inSlots("attributes.org", "name"))
 
 	n.commit(IndexEntry(4, "attributes.org", false))
 	check("after a drop", inSlots("", "name"))
 
-	restart(shard.FieldIndexesSince)
+	restart(capability.FieldIndexes)
 	check("after a restart", inSlots("", "name"))
 }
 
@@ -189,7 +190,7 @@ func TestMalformedIndexEntriesAreRejected(t *testing.T) {
 
 func TestFirstIndexesAreEnabledOnce(t *testing.T) {
 	n := newServiceNet(t, 3, 26)
-	n.most = slices.Repeat([]uint64{shard.IndexesSince}, 3)
+	n.most = slices.Repeat([]uint64{capability.Indexes}, 3)
 	for i, at := range n.nodes {
 		n.restart(i)
 		at.service.FirstIndexes = shard.IndexNames[:]

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -60,7 +61,7 @@ func checkViews(state *State, l shard.Layout) error {
 		first, second := shard.Pair(l, s)
 		inPair := shard.HasRole(v, first) && shard.HasRole(v, second)
 		learner := shard.LearnerOf(t, s)
-		mayMove := v.InSync || (state.Version >= shard.RecoverySince && mayLearn(state, v, learner))
+		mayMove := v.InSync || (state.Version >= capability.UrgentLearners && mayLearn(state, v, learner))
 		isThirdMember := func(node int) bool { return !shard.HasRole(v, node) && state.Members[node] != 0 }
 
 		switch {

@@ -6,7 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"tandem/shard"
+	"tandem/internal/capability"
 )
 
 // newNetOfVersion returns a cluster that has activated a protocol version, and its Raft leader.
@@ -29,7 +29,7 @@ func newNetOfVersion(t *testing.T, nodes int, seed, version uint64) (*serviceNet
 // A follower hears its leader and has a connection to it, but what it sends never arrives.
 func TestUnheardFollowerCatchesUp(t *testing.T) {
 	for seed := range uint64(12) {
-		n, lead := newNetOfVersion(t, threeOrFive(seed), seed, shard.ResizesSince)
+		n, lead := newNetOfVersion(t, threeOrFive(seed), seed, capability.Resizes)
 		follower := (lead + 1) % len(n.nodes)
 		n.cut = func(from, to int) bool { return from == follower && to == lead }
 		if seed%4 < 2 {
@@ -52,7 +52,7 @@ func TestUnheardFollowerCatchesUp(t *testing.T) {
 
 // Another leader would not help a node whose disk is unhealthy.
 func TestSuspendedFollowerCausesNoElection(t *testing.T) {
-	n, lead := newNetOfVersion(t, 3, 1, shard.ResizesSince)
+	n, lead := newNetOfVersion(t, 3, 1, capability.Resizes)
 	follower := (lead + 1) % 3
 	term := n.nodes[lead].service.Term
 
@@ -156,7 +156,7 @@ func TestDropsAreCountedByReason(t *testing.T) {
 
 // A member without a vote cannot campaign, so its leader must act. An unhealthy disk must not keep it changing.
 func TestLeaderYieldsToALearnerWithoutProgress(t *testing.T) {
-	n, lead := newNetOfVersion(t, 3, 2, shard.SafeRepairSince)
+	n, lead := newNetOfVersion(t, 3, 2, capability.StagedSnapshots)
 	leaver := (lead + 1) % 3
 	n.beginReplace(leaver)
 	n.wantNonVoters(leaver)

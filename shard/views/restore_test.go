@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -104,7 +105,7 @@ func TestRecoveredLogBeginsAtTheStateWithConstraints(t *testing.T) {
 	const epoch = 1_800_000_000_000
 	entries := RecoveredEntries(l, Recovery{Known: []State{known}, Members: members, Winners: make([]shard.Winner, 3),
 		Epoch: epoch})
-	c, err := Load(Process{Member: members[0], Most: shard.UniqueSince}, l, DefaultTiming, entries, 0)
+	c, err := Load(Process{Member: members[0], Most: capability.Unique}, l, DefaultTiming, entries, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

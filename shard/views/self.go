@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"tandem/shard"
+	"tandem/internal/capability"
 )
 
 // proposeStart proposes the entry that records this process's start, until the cluster state has it. Once that entry is
@@ -15,7 +15,7 @@ func proposeStart(c Service) Service {
 	}
 
 	kind := EntryStart
-	if c.Salvaged && c.State.Version >= shard.UniqueSince {
+	if c.Salvaged && c.State.Version >= capability.SalvagedStarts {
 		kind = EntrySalvagedStart
 	}
 	c.nextStartProposal = c.tickedAt + startEvery

@@ -56,7 +56,7 @@ type State struct {
 	Constraints shard.Constraints
 	Private     shard.Private
 
-	// These are nil before shard.HealingSince.
+	// These are nil before capability.Checkpoints.
 	Checkpoints []Checkpoint   // at most one for each node
 	Tenures     []shard.Tenure // by shard
 }

@@ -3,6 +3,7 @@ package views
 import (
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -17,7 +18,7 @@ func TenureOf(state *State, s int) shard.Tenure {
 
 // nextTenures returns the tenures after a Raft entry, given the views before it.
 func nextTenures(state *State, before []shard.View) []shard.Tenure {
-	if state.Version < shard.HealingSince {
+	if state.Version < capability.Tenures {
 		return nil
 	}
 

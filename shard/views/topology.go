@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -42,8 +43,8 @@ func applyTopology(state State, numbers []uint64) (State, error) {
 }
 
 // applyLearner begins the next move of a shard, if the shard's epoch is unchanged. The receiving node becomes the
-// shard's learner. Before shard.RecoverySince, it instead replaces a backup that is out of sync and leaving at once,
-// and is then repaired like any backup (rule R37).
+// shard's learner. Before capability.UrgentLearners, it instead replaces a backup that is out of sync and leaving at
+// once, and is then repaired like any backup (rule R37).
 func applyLearner(state State, numbers []uint64) (State, error) {
 	r := &reader{rest: numbers}
 	s, epoch := int(next(r)), next(r)
@@ -61,7 +62,7 @@ func applyLearner(state State, numbers []uint64) (State, error) {
 		return state, nil
 	}
 
-	keepsBackup := state.Version >= shard.RecoverySince
+	keepsBackup := state.Version >= capability.UrgentLearners
 	ordinary := v.InSync && move.From == v.Backup
 	urgent := keepsBackup && isUrgent(t, v, s) && mayLearn(&state, v, move.To)
 

@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"tandem/shard"
+	"tandem/internal/capability"
 )
 
 // InitialVersion is the oldest version of the protocol that a cluster can run.
@@ -75,8 +75,8 @@ func raiseVersion(c Service, now int64) Service {
 		c.upgradableTo = common
 		c.raiseAt = now + c.Timing.RaiseAfter
 		restarted := slices.ContainsFunc(c.State.Starts, func(s Start) bool { return s.Number > 1 })
-		forIndexes := len(c.FirstIndexes) > 0 && c.State.Version < shard.IndexesSince
-		forUnique := c.FirstUnique && c.State.Version < shard.UniqueSince
+		forIndexes := len(c.FirstIndexes) > 0 && c.State.Version < capability.Indexes
+		forUnique := c.FirstUnique && c.State.Version < capability.Unique
 		isNew := c.Timing.RaiseNew && !restarted
 		if isNew || founding || forIndexes || forUnique {
 			c.raiseAt = now

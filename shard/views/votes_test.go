@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -81,7 +82,7 @@ func (n *serviceNet) wantNonVoters(nodes ...int) {
 
 func TestReplacementOfADeadNodeSurvivesAnotherFailure(t *testing.T) {
 	for _, second := range []int{0, 2, 3} {
-		n, _ := newNetOfVersion(t, 3, uint64(second), shard.SafeRepairSince)
+		n, _ := newNetOfVersion(t, 3, uint64(second), capability.StagedSnapshots)
 		n.kill(1)
 		n.run(300*msec, nil)
 		n.beginReplace(1)
@@ -98,7 +99,7 @@ func TestReplacementOfADeadNodeSurvivesAnotherFailure(t *testing.T) {
 
 // A node of an earlier release would ignore the swap, and so disagree about the voters.
 func TestVotesAreNotSwappedBeforeVersion5(t *testing.T) {
-	n, lead := newNetOfVersion(t, 3, 1, shard.SafeRepairSince-1)
+	n, lead := newNetOfVersion(t, 3, 1, capability.StagedSnapshots-1)
 	leaver := (lead + 1) % 3
 	n.kill(leaver)
 	n.beginReplace(leaver)
@@ -110,7 +111,7 @@ func TestRunningLeaverIsAMemberWithoutAVote(t *testing.T) {
 	const joiner = 3
 
 	for seed := range uint64(4) {
-		n, lead := newNetOfVersion(t, 3, seed, shard.SafeRepairSince)
+		n, lead := newNetOfVersion(t, 3, seed, capability.StagedSnapshots)
 		leaver := (lead + int(seed%2)) % 3
 		joinerDies := seed >= 2
 		n.beginReplace(leaver)
@@ -147,7 +148,7 @@ func TestRunningLeaverIsAMemberWithoutAVote(t *testing.T) {
 }
 
 func TestDrainedNodeLosesItsVoteWhenItIsGone(t *testing.T) {
-	n, lead := newNetOfVersion(t, 4, 1, shard.SafeRepairSince)
+	n, lead := newNetOfVersion(t, 4, 1, capability.StagedSnapshots)
 	leaver := (lead + 1) % 4
 	n.changeTopology(func(s State) shard.Topology {
 		return shard.Plan(s.Topology, shard.Intent{Kind: shard.DrainNode, Leaving: fmt.Sprint(leaver)})
@@ -185,7 +186,7 @@ func TestSnapshotDuringASwap(t *testing.T) {
 }
 
 func TestContactNeedsBothMajoritiesOfAJointConfiguration(t *testing.T) {
-	n, lead := newNetOfVersion(t, 5, 1, shard.RecoverySince)
+	n, lead := newNetOfVersion(t, 5, 1, capability.MajorityKept)
 	c := n.nodes[lead].service
 	member := func(i int) uint64 { return c.State.Members[(lead+i)%5] }
 	c.Conf = &raftpb.ConfState{Voters: []uint64{member(0), member(1), member(2)},
@@ -204,7 +205,7 @@ func TestContactNeedsBothMajoritiesOfAJointConfiguration(t *testing.T) {
 
 // Raft drops its proposal to end a joint configuration while a transfer of the leadership is pending.
 func TestJointConfigurationEndsAfterAFailedTransfer(t *testing.T) {
-	n, lead := newNetOfVersion(t, 5, 1, shard.RecoverySince)
+	n, lead := newNetOfVersion(t, 5, 1, capability.MajorityKept)
 	c := &n.nodes[lead].service
 	dead, wiped := (lead+1)%5, (lead+2)%5
 	n.kill(dead)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -11,7 +12,7 @@ import (
 // placement, because the first views follow the order of the nodes alone (rule R91).
 func proposeZones(c Service, now int64) Service {
 	state := &c.State
-	ready := state.Version >= shard.ZonesSince && takesPart(&c) && !c.CatchingUp
+	ready := state.Version >= capability.Zones && takesPart(&c) && !c.CatchingUp
 	if !ready || now < c.nextZoneProposal {
 		return c
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/vmihailenco/msgpack/v5"
 
+	"tandem/internal/capability"
 	"tandem/wire"
 )
 
@@ -103,8 +104,9 @@ func findKind(table []wire.Layout, value any) (int, error) {
 }
 
 // addedToHandshake has the protocol version that added each later element of a handshake. It is never modified.
-var addedToHandshake = map[string]uint64{"revision": wire.Resizes, "slots": wire.Resizes,
-	"recovered": wire.Recoveries, "reached": wire.Recoveries, "resumed": wire.Recoveries}
+var addedToHandshake = map[string]uint64{"revision": capability.ClusterFrame, "slots": capability.ClusterFrame,
+	"recovered": capability.RecoveryGreeting, "reached": capability.RecoveryGreeting,
+	"resumed": capability.RecoveryGreeting}
 
 // fitGreeting adapts the shape of a frame to the protocol version in its greeting (the handshake). If the JSON includes
 // a later element anyway, the shape keeps it, so that such an invalid frame can be built on purpose.

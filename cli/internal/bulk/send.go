@@ -16,7 +16,7 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
-	"tandem/shard"
+	"tandem/internal/capability"
 )
 
 // A batch is full when it reaches either limit.
@@ -34,7 +34,7 @@ const (
 var errNoProgress = errors.New("requests keep timing out at the gateway")
 
 var errNoTimes = fmt.Errorf("--keep-created needs a gateway and a cluster with protocol version %d active",
-	shard.AttributesSince)
+	capability.Attributes)
 
 // QuickRequest is the threshold for growing requests: after one succeeds within this time, the next may send or fetch
 // twice as much.

@@ -12,12 +12,13 @@ import (
 	"tandem/cli/backup"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
 // plainCause says why a cluster may take neither attributes nor creation times.
 var plainCause = fmt.Sprintf("the gateway is of an earlier release, or the cluster has not activated protocol "+
-	"version %d, which it does ten minutes after its last node was upgraded", shard.AttributesSince)
+	"version %d, which it does ten minutes after its last node was upgraded", capability.Attributes)
 
 // probeID returns the id for a restore's first requests. With a selection it is a selected one, because other shards
 // need not be available.

@@ -30,7 +30,7 @@ type Store struct {
 	Trimmed map[int]uint64                   // by shard: the writes up to this LSN have been discarded from Logs
 	Indexes shard.IndexSet
 
-	// Inactive makes the cluster one that has not activated wire.Attributes: it rejects attributes and the operation
+	// Inactive makes the cluster one that has not activated capability.Attributes: it rejects attributes and the operation
 	// replace, and records no times.
 	Inactive bool
 
