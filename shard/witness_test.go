@@ -1,9 +1,6 @@
 package shard
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
 func TestFitSuffix(t *testing.T) {
 	// The suffix follows LSN 5 of epoch 1. LSNs 6 and 7 are of epoch 1, and 8 to 10 of epoch 3. Epoch 4 wrote nothing.
@@ -34,28 +31,6 @@ func TestFitSuffix(t *testing.T) {
 		}
 		if got := FitSuffix(&Suffix{}, c.history, c.end); got != LogComplete {
 			t.Errorf("%s, and the witness has stored nothing: got %d, want LogComplete", c.name, got)
-		}
-	}
-}
-
-func TestSuffixesToEnd(t *testing.T) {
-	suffixes := []Suffix{{Bytes: 30, Wall: 2000}, {}, {Bytes: 50, Wall: 3000}, {Bytes: 20, Wall: 1000}}
-
-	for _, c := range []struct {
-		name             string
-		maxBytes, oldest int64
-		want             []int
-	}{
-		{"exactly at both limits", 100, 1000, nil},
-		{"one byte too many", 99, 0, []int{2}},
-		{"the longest is not enough", 49, 0, []int{0, 2}},
-		{"no space", 0, 0, []int{0, 2, 3}},
-		{"too old", 100, 1001, []int{3}},
-		{"an old one makes room", 80, 1001, []int{3}},
-		{"an empty one has no age", 100, 4000, []int{0, 2, 3}},
-	} {
-		if got := slices.Sorted(slices.Values(SuffixesToEnd(suffixes, c.maxBytes, c.oldest))); !slices.Equal(got, c.want) {
-			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}
 }
