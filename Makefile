@@ -43,7 +43,7 @@ SLOW_TESTS := $(REPEATING_TESTS) TestAPurgeRemovesStaleReservations TestAPurgeSt
   TestLargestUsersWithAttributesAreRestored TestInterruptedUndoIsRepeated TestResumedRestoreKeepsItsState \
   TestSimRepeats TestSimSameTrace TestServiceAfterAStallOfACandidate TestServiceLeaderKilled TestServiceRecordsRoundTrip
 # The packages that call RocksDB, or read its files or errors.
-STORAGE := ./node/store ./node/migrate ./node/offline ./node/startup ./node/disk
+STORAGE := ./node/store ./node/wal ./node/migrate ./node/offline ./node/startup ./node/disk
 FUZZTIME := 10s
 DATA := data
 ARGS :=

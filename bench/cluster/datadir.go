@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"tandem/internal/dev"
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 )
 
 // This file inspects and modifies the files in a node's data directory.
@@ -102,9 +102,9 @@ func flipBit(at Site, s Step) Note {
 	offset, bit := pickBit(section, s.Section, s.Chance>>8)
 	flip := Flipped{Path: path, At: offset, Was: content[offset], Is: content[offset] ^ 1<<bit, Must: mustBeDetected(s)}
 	if s.File == FileLog {
-		header, _ := wal.ReadHeader(content)
-		scanned := wal.Scan(content, wal.Classify(content, header.LogID, header.Segment, 0))
-		flip.Sequence, flip.Must = batchAt(scanned, int(offset/wal.BlockSize))
+		header, _ := format.ReadHeader(content)
+		scanned := format.Scan(content, format.Classify(content, header.LogID, header.Segment, 0))
+		flip.Sequence, flip.Must = batchAt(scanned, int(offset/format.BlockSize))
 	}
 
 	flip.Inode, err = InodeOf(path)
@@ -127,9 +127,9 @@ func mustBeDetected(s Step) bool {
 // mustDetect reports whether a starting node must detect corruption in that batch. The node must if another batch
 // follows, in this segment or the next. Corruption in the last batch cannot be told from a write that a crash
 // interrupted.
-func batchAt(content wal.Content, block int) (sequence uint64, mustDetect bool) {
+func batchAt(content format.Content, block int) (sequence uint64, mustDetect bool) {
 	for _, p := range content.Pieces {
-		if p.Kind == wal.Whole && p.Block <= block && block < p.Block+wal.BlocksOf(len(p.Batch)) {
+		if p.Kind == format.Whole && p.Block <= block && block < p.Block+format.BlocksOf(len(p.Batch)) {
 			return p.Sequence, p.Sequence < content.Last || content.Closed
 		}
 	}
@@ -147,7 +147,7 @@ func FlippedFile(dir string, f Flipped) string {
 			continue
 		}
 		if content, err := os.ReadFile(filepath.Join(dir, file.Name)); err == nil {
-			header, _ := wal.ReadHeader(content)
+			header, _ := format.ReadHeader(content)
 			flushed = max(flushed, header.Flushed)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 )
 
 func TestFaultsStrikeOnlyFilesInUse(t *testing.T) {
@@ -174,12 +174,12 @@ func TestWhichFlipsMustBeDetected(t *testing.T) {
 	}
 
 	dir := t.TempDir()
-	segment := wal.AppendHeader(nil, wal.Header{LogID: 5, Segment: 1, Flushed: 6, Blocks: 8})
+	segment := format.AppendHeader(nil, format.Header{LogID: 5, Segment: 1, Flushed: 6, Blocks: 8})
 	for sequence := uint64(7); sequence < 10; sequence++ {
-		segment = wal.AppendBatch(segment, 5, 1, sequence, 0, bytes.Repeat([]byte{1}, 5000))
+		segment = format.AppendBatch(segment, 5, 1, sequence, 0, bytes.Repeat([]byte{1}, 5000))
 	}
-	segment = append(segment, make([]byte, wal.BlockSize)...)
-	content := wal.Scan(segment, wal.Classify(segment, 5, 1, 0))
+	segment = append(segment, make([]byte, format.BlockSize)...)
+	content := format.Scan(segment, format.Classify(segment, 5, 1, 0))
 	for block, want := range []uint64{0, 7, 7, 8, 8, 9, 9, 0} {
 		if got, must := batchAt(content, block); got != want || must != (got == 7 || got == 8) {
 			t.Errorf("block %d: got batch %d and mustDetect = %v, want batch %d, and true only for batches 7 and 8",

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"tandem/bench/workload"
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 )
 
 // garbleLastWrite kills all nodes just after a create in shard 0, and flips a bit of it in the WAL of db-0, the leader.
@@ -29,10 +29,10 @@ func (c *testCluster) garbleLastWrite() (created []workload.User) {
 		paths, _ := filepath.Glob(filepath.Join(dir, "wal", "0*.wal"))
 		data, err := os.ReadFile(slices.Max(paths))
 		succeed(c.t, err)
-		header, _ := wal.ReadHeader(data)
-		pieces := wal.Read(header.LogID, header.Segment, data).Pieces
+		header, _ := format.ReadHeader(data)
+		pieces := format.Read(header.LogID, header.Segment, data).Pieces
 		if n := len(pieces); n > 0 && bytes.Contains(pieces[n-1].Batch, []byte(user.Name)) {
-			data[pieces[n-1].Block*wal.BlockSize+100] ^= 1
+			data[pieces[n-1].Block*format.BlockSize+100] ^= 1
 			succeed(c.t, os.WriteFile(slices.Max(paths), data, 0o600))
 			succeed(c.t, os.RemoveAll(filepath.Join(dir, "synced-to"))) // it shows that the machine has not rebooted
 			return created

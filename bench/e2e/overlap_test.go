@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 )
 
 // setWALRule applies a rule to the WAL writes of some nodes.
@@ -25,9 +25,9 @@ func (c *testCluster) setWALRule(rule cluster.Rule, nodes ...int) {
 func (c *testCluster) hasGap(i int) bool {
 	paths, _ := filepath.Glob(filepath.Join(c.dataDirs()[i], "wal", "0*.wal"))
 	data, _ := os.ReadFile(slices.Max(paths))
-	header, _ := wal.ReadHeader(data)
-	pieces := wal.Read(header.LogID, header.Segment, data).Pieces
-	gap := slices.IndexFunc(pieces, func(p wal.Piece) bool { return p.Kind == wal.Cut })
+	header, _ := format.ReadHeader(data)
+	pieces := format.Read(header.LogID, header.Segment, data).Pieces
+	gap := slices.IndexFunc(pieces, func(p format.Piece) bool { return p.Kind == format.Cut })
 
 	return gap >= 0 && gap < len(pieces)-1
 }

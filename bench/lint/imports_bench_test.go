@@ -7,8 +7,8 @@ var benchBase = []string{"wire", "internal/host", "internal/proc", "shard", "int
 var benchLoad = with(benchBase, "bench/rig", "bench/workload", "bench/target", "bench/load")
 
 var benchRows = map[string]row{
-	"bench/cluster": {imports: []string{"shard", "wire", "internal/host", "internal/proc", "wire/textapi", "node/wal", "internal/dev",
-		"internal/shell"}},
+	"bench/cluster": {imports: []string{"shard", "wire", "internal/host", "internal/proc", "wire/textapi", "internal/dev",
+		"internal/shell", "node/wal/format"}},
 	"bench/httpload": {imports: []string{"bench/internal/httpresponse"}},
 	"bench/inspect": {imports: with(programBase, "shard", "internal/dev", "bench/cluster", "bench/inspect/frametext",
 		"internal/shell")},

@@ -3,19 +3,24 @@ package lint
 // nodeBase is what every package above the storage layer may import.
 var nodeBase = with(programBase, "shard", "shard/replica", "shard/lease", "shard/views", "shard/index", "shard/lag",
 	"shard/attributes", "shard/search", "shard/unique", "shard/healing", "shard/admit", "node/store", "node/wal",
-	"shard/space", "shard/diskhealth", "shard/readiness", "shard/walcheck", "internal/delays", "internal/ndjson")
+	"shard/space", "shard/diskhealth", "shard/readiness", "shard/walcheck", "internal/delays", "internal/ndjson",
+	"node/wal/format", "node/internal/durable")
 
 var nodeRows = map[string]row{
-	"node/wal": {pure: true},
+	"node/wal/format": {pure: true},
+	"node/wal": {imports: []string{"shard/space", "shard/walcheck", "node/wal/format", "node/internal/durable"},
+		banned: []string{"net"}},
 	"node/store": {imports: []string{"shard", "shard/replica", "shard/views", "shard/index", "node/wal",
-		"internal/shell", "internal/unpack", "shard/space", "shard/walcheck"},
+		"node/wal/format", "node/internal/durable", "internal/shell", "internal/unpack", "shard/space", "shard/walcheck"},
 		libraries: []string{rocksDB}, banned: []string{"net"}},
-	"node/migrate": {tool: true, imports: []string{"shard", "shard/views", "node/store", "internal/proc", "internal/unpack"},
+	"node/migrate": {tool: true, imports: []string{"shard", "shard/views", "node/store", "internal/proc", "internal/unpack",
+		"node/internal/durable"},
 		libraries: []string{rocksDB, raft}, banned: []string{"net"}},
 	"node/recovery": {tool: true, imports: []string{"shard", "shard/views", "shard/index", "node/store", "node/wal",
 		"wire", "internal/shell", "shard/walcheck"}, banned: []string{"net"}},
 
-	"node/internal/cgroup": {},
+	"node/internal/cgroup":  {},
+	"node/internal/durable": {},
 
 	"node/config":     {imports: with(nodeBase, "node/internal/cgroup")},
 	"node/bus":        {imports: with(nodeBase, "node/config")},

@@ -6,6 +6,7 @@ import (
 
 	"tandem/internal/delays"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard"
 	"tandem/shard/diskhealth"
 	"tandem/shard/replica"
@@ -43,9 +44,9 @@ type Storage struct {
 	Flushed       chan Flush            // one slot: RocksDB has finished a flush
 	RocksDBFailed chan error            // one slot: a RocksDB write error; the process then stops writing
 
-	Synced         chan store.SyncNote // one slot, newest wins: identifies the last synced WAL batch
-	Wrote          chan struct{}       // one slot: tells the view service that a shard's writes were synced
-	ClosedSegments chan Segment        // WAL segments that are complete
+	Synced         chan wal.SyncNote // one slot, newest wins: identifies the last synced WAL batch
+	Wrote          chan struct{}     // one slot: tells the view service that a shard's writes were synced
+	ClosedSegments chan Segment      // WAL segments that are complete
 
 	DiskHealth chan DiskReport
 	// Probes asks the WAL loop to test the disk's speed by syncing an empty batch, and then to signal on the channel

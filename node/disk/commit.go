@@ -6,6 +6,7 @@ import (
 	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard/diskhealth"
 	"tandem/shard/pipeline"
 )
@@ -13,7 +14,7 @@ import (
 // commit is a group of parts whose write to the WAL is in flight.
 type commit struct {
 	group   []store.Part
-	note    store.SyncNote  // identifies the batch
+	note    wal.SyncNote    // identifies the batch
 	payload int64           // size of the batch
 	bytes   int64           // its size in the WAL, with padding
 	turn    diskhealth.Turn // the turn that started the write
@@ -29,18 +30,18 @@ func isExclusive(w *walLoop) bool {
 		}
 	}
 
-	return !store.StateOf(w.log).Direct || !host.IsClosed(w.storage.MayOverlap)
+	return !wal.StateOf(w.log).Direct || !host.IsClosed(w.storage.MayOverlap)
 }
 
 // startCommit starts to write w.batch, and empties the group.
 func startCommit(w *walLoop) (err error) {
 	now := host.Clock()
-	note := store.LastSynced(w.log, w.synced.Boot)
+	note := wal.LastSynced(w.log, w.synced.Boot)
 	if pipeline.Inline(w.pipeline) {
-		w.log, err = store.Append(w.log, w.batch)
-		w.appended = store.Appended{Sequence: note.Sequence, Took: host.Clock() - now}
+		w.log, err = wal.Append(w.log, w.batch)
+		w.appended = wal.Appended{Sequence: note.Sequence, Took: host.Clock() - now}
 	} else {
-		w.log, err = store.Submit(w.appender, w.log, w.batch, w.pipeline.InFlight)
+		w.log, err = wal.Submit(w.appender, w.log, w.batch, w.pipeline.InFlight)
 	}
 
 	w.pipeline = pipeline.Start(w.pipeline, isExclusive(w), now)
@@ -48,7 +49,7 @@ func startCommit(w *walLoop) (err error) {
 		group:   slices.Clone(w.group),
 		note:    note,
 		payload: int64(len(w.batch)),
-		bytes:   store.LogBytes(w.batch),
+		bytes:   wal.BytesOf(w.batch),
 		turn:    w.turn,
 	})
 
@@ -87,8 +88,8 @@ const (
 func awaitCommits(w *walLoop, until commitGoal) error {
 	for {
 		result := w.appended
-		w.appended = store.Appended{}
-		if result == (store.Appended{}) {
+		w.appended = wal.Appended{}
+		if result == (wal.Appended{}) {
 			if pipeline.MayStart(w.pipeline, until == allStored, host.Clock()) {
 				return nil
 			}

@@ -7,13 +7,14 @@ import (
 	"tandem/internal/proc"
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/node/wal"
 )
 
 // restartAfterFailure runs in place of the WAL loop after a failed write. Nothing more may be appended to the WAL,
 // because an unknown portion of the failed write may be on disk. Neither it nor any later write was acknowledged, and
 // reads continue. Once the disk accepts writes again, the process re-executes itself, which waits for the threads that
 // are still writing, and replays the WAL. synced identifies the last batch that was committed.
-func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, synced store.SyncNote,
+func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, synced wal.SyncNote,
 	cause error) {
 	node.Log.Error("a write failed; serving only reads until the disk accepts writes again, then restarting",
 		"error", cause)
@@ -41,7 +42,7 @@ func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.St
 	// reboot, so clear the boot id to make the restart look like one.
 	synced.Boot = 0
 	for slot := range int64(2) {
-		if err := store.WriteSyncNote(node.Config.Data, synced, slot); err != nil {
+		if err := wal.WriteSyncNote(node.Config.Data, synced, slot); err != nil {
 			node.Log.Warn("cannot record how far the WAL is synced", "error", err)
 		}
 	}

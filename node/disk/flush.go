@@ -3,6 +3,7 @@ package disk
 import (
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard/space"
 )
 
@@ -22,15 +23,15 @@ type flushState struct {
 }
 
 // saveFlush stores the end of a flush in the database. It has its own goroutine, so that no write waits for its syncs.
-func saveFlush(log store.Log, flush flushState) {
-	flush.saved <- store.SaveFlush(log, flush.last.Sequence)
+func saveFlush(log wal.Log, flush flushState) {
+	flush.saved <- wal.SaveFlush(log, flush.last.Sequence)
 }
 
 // advanceFlush records a flush that has finished, or starts one that is due.
 func advanceFlush(w *walLoop, work *walWork) {
 	switch {
 	case work.flushed:
-		w.log = store.AdoptSavedFlush(w.log, w.flush.last.Sequence)
+		w.log = wal.AdoptSavedFlush(w.log, w.flush.last.Sequence)
 		w.flush.inFlight = false
 		w.sealing.flushed = w.flush.last.Sequence >= w.sealing.sequence
 

@@ -9,6 +9,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/status"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard/diskhealth"
 )
 
@@ -85,7 +86,7 @@ func TestHangInIdleRotationIsDetected(t *testing.T) {
 	w.Flushed <- bus.Flush{Sequence: 1}
 	go RunWAL(&w.Node, &w.Replicas, &w.Storage, l)
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
-		if _, err := os.Stat(store.SegmentPath(w.Config.Data, 2)); err == nil {
+		if _, err := os.Stat(wal.SegmentPath(w.Config.Data, 2)); err == nil {
 			break
 		} else if time.Now().After(deadline) {
 			t.Fatal(err)

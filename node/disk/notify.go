@@ -6,6 +6,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/node/wal"
 )
 
 // storedPositions returns the log position that each shard has reached with a committed group of writes.
@@ -55,7 +56,7 @@ func RunSyncNotes(node *bus.Node, storage *bus.Storage) {
 	slot := int64(0) // the file has two slots, used alternately so that a torn write leaves the previous note intact
 
 	for range time.Tick(syncNoteInterval) {
-		if note, isNew := bus.Poll(storage.Synced); isNew && store.WriteSyncNote(node.Config.Data, note, slot) == nil {
+		if note, isNew := bus.Poll(storage.Synced); isNew && wal.WriteSyncNote(node.Config.Data, note, slot) == nil {
 			slot = 1 - slot
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"tandem/node/config"
 	"tandem/node/nodetest"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard/space"
 )
 
@@ -21,7 +22,7 @@ func TestFailedRemovalIsRetried(t *testing.T) {
 	node := &bus.Node{Config: config.Config{Data: t.TempDir()}, Log: slog.New(slog.DiscardHandler)}
 	segments, err := []bus.Segment{}, os.Mkdir(filepath.Join(node.Config.Data, "wal"), 0o700)
 	for n := uint64(1); n <= 4; n++ {
-		path := store.SegmentPath(node.Config.Data, n)
+		path := wal.SegmentPath(node.Config.Data, n)
 		switch n {
 		case 1: // already removed
 		case 2:
@@ -37,7 +38,7 @@ func TestFailedRemovalIsRetried(t *testing.T) {
 	if segments = Prune(node, segments, Pruning{Flushed: 4, InSync: true}); len(segments) != 3 || segments[0].Number != 2 {
 		t.Fatalf("left: %+v", segments)
 	}
-	if err = os.RemoveAll(store.SegmentPath(node.Config.Data, 2)); err != nil {
+	if err = os.RemoveAll(wal.SegmentPath(node.Config.Data, 2)); err != nil {
 		t.Fatal(err)
 	}
 	if segments = Prune(node, segments, Pruning{Flushed: 4, InSync: true}); len(segments) > 0 {
@@ -71,7 +72,7 @@ func TestRetiredSegmentsAreNeitherReusedNorKeptForABackup(t *testing.T) {
 
 	var segments []bus.Segment
 	for n := uint64(1); n <= 4; n++ {
-		if err := os.WriteFile(store.SegmentPath(node.Config.Data, n), []byte("batch"), 0o600); err != nil {
+		if err := os.WriteFile(wal.SegmentPath(node.Config.Data, n), []byte("batch"), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		segments = append(segments, bus.Segment{Number: n, Last: n, Bytes: 1, ClosedAt: -2 * space.KeepLogFor, Retired: n <= 2})

@@ -5,7 +5,7 @@ import (
 
 	"tandem/internal/host"
 	"tandem/node/bus"
-	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard/space"
 )
 
@@ -21,13 +21,13 @@ func nextSegmentBytes(w *walLoop, filled, now int64) int64 {
 
 // reportFullSegment tells RunPruning about a segment that had no room for the next batch, and which size of spare file
 // to prepare.
-func reportFullSegment(w *walLoop, closed store.LogState, spare, began int64) {
+func reportFullSegment(w *walLoop, closed wal.State, spare, began int64) {
 	w.storage.ClosedSegments <- bus.Segment{
 		Number:   closed.Segment,
 		Last:     closed.Sequence,
 		Bytes:    closed.Bytes,
 		ClosedAt: host.Clock(),
-		Flushed:  store.StateOf(w.log).Flushed,
+		Flushed:  wal.StateOf(w.log).Flushed,
 		Spare:    spare,
 	}
 	w.rotatedAt = began
@@ -41,7 +41,7 @@ func mustEndEarly(w *walLoop, work *walWork) bool {
 		return w.flush.freeing && !w.flush.due
 
 	case work.tick:
-		current := store.StateOf(w.log)
+		current := wal.StateOf(w.log)
 		oversized := space.LogIsOversized(work.began-w.userWroteAt, current.Bytes+*w.storage.SurplusWAL.Load())
 		return isSealed(w.sealing) || (oversized && space.EndsSegmentEarly(work.began-w.rotatedAt, current.Outdated))
 
@@ -53,13 +53,13 @@ func mustEndEarly(w *walLoop, work *walWork) bool {
 }
 
 // reportEarlyEnd tells RunPruning about a segment that has ended early, and advances what was waiting for that.
-func reportEarlyEnd(w *walLoop, work *walWork, closed store.LogState) {
+func reportEarlyEnd(w *walLoop, work *walWork, closed wal.State) {
 	w.storage.ClosedSegments <- bus.Segment{
 		Number:   closed.Segment,
 		Last:     closed.Sequence,
 		Bytes:    closed.Bytes,
 		ClosedAt: cmp.Or(w.flush.lastWrite, work.began),
-		Flushed:  store.StateOf(w.log).Flushed,
+		Flushed:  wal.StateOf(w.log).Flushed,
 		Sealed:   work.seal != nil,
 	}
 	w.rotatedAt = work.began

@@ -12,6 +12,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard/space"
 )
 
@@ -42,8 +43,8 @@ func TestFailedIdleRotationClosesNoSegment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	state := store.StateOf(log)
-	if err = os.Mkdir(store.SegmentPath(dir, state.Segment+1), 0o700); err != nil {
+	state := wal.StateOf(log)
+	if err = os.Mkdir(wal.SegmentPath(dir, state.Segment+1), 0o700); err != nil {
 		t.Fatal(err)
 	}
 
@@ -76,7 +77,7 @@ func TestLightWritesRarelyStartASegment(t *testing.T) {
 	}
 
 	paths, _ := filepath.Glob(filepath.Join(w.Config.Data, "wal", "0*.wal"))
-	if newest := slices.Max(paths); newest != store.SegmentPath(w.Config.Data, 2) {
+	if newest := slices.Max(paths); newest != wal.SegmentPath(w.Config.Data, 2) {
 		t.Errorf("%d writes reached the segment %s, want only the first to be filled", writes, filepath.Base(newest))
 	}
 }
@@ -114,7 +115,7 @@ func TestTheWALShrinksUnderATrickleAfterABurst(t *testing.T) {
 	}
 	size := func() int64 {
 		stats := store.ReadStats(w.DB)
-		return stats.LogBytes + stats.LogSpare
+		return stats.WAL.Bytes + stats.WAL.SpareBytes
 	}
 
 	const allowed = 2 * space.MaxSegmentBytes // see space.Limit

@@ -9,6 +9,7 @@ import (
 	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard"
 	"tandem/shard/replica"
 )
@@ -57,8 +58,8 @@ type readahead struct {
 // reading it once per shard, it makes one sequential read (a pass) for all recently requested shards, and buffers each
 // shard's entries until they are requested.
 func RunWALReader(node *bus.Node, storage *bus.Storage, requests <-chan WALRequest) {
-	var reader store.LogReader
-	defer func() { store.CloseLog(reader) }()
+	var reader wal.Reader
+	defer func() { wal.CloseReader(reader) }()
 
 	readaheads := make([]readahead, node.Layout.Shards)
 	inPass := make([]bool, node.Layout.Shards) // the shards that the current pass decodes
@@ -87,7 +88,7 @@ func RunWALReader(node *bus.Node, storage *bus.Storage, requests <-chan WALReque
 			var parts []store.Logged
 			var err error
 			if canContinue {
-				reader, batch, err = store.NextBatch(reader)
+				reader, batch, err = wal.NextBatch(reader)
 			}
 			if batch != nil && err == nil {
 				parts, err = store.ReadBatch(batch, inPass)
@@ -106,10 +107,10 @@ func RunWALReader(node *bus.Node, storage *bus.Storage, requests <-chan WALReque
 			case !reopened: // start a new pass, because the old one may have gone past the entry or missed it
 				reopened = true
 				own.next = request.First
-				store.CloseLog(reader)
+				wal.CloseReader(reader)
 
 				from := planPass(storage, readaheads, inPass, request.Shard)
-				reader, response.Err = store.OpenLog(storage.DB, from)
+				reader, response.Err = wal.OpenReader(store.ForWAL(storage.DB), from)
 				resetReadaheads(readaheads, inPass, response.Err == nil)
 				if response.Err == nil {
 					continue

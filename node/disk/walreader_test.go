@@ -8,6 +8,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard"
 )
 
@@ -28,7 +29,7 @@ func logWiring(t *testing.T, count uint64) *bus.Wiring {
 		}
 		l = nodetest.Store(t, wiring, l, parts...)
 		stored := []bus.StoredPosition{{Shard: 2, LSN: last}, {Shard: 5, LSN: last}}
-		points = AddIndexPoints(points, bus.IndexUpdate{Sequence: store.StateOf(l).Sequence, Positions: stored})
+		points = AddIndexPoints(points, bus.IndexUpdate{Sequence: wal.StateOf(l).Sequence, Positions: stored})
 	}
 	wiring.IndexLookups = make(chan bus.IndexLookup)
 	go RunWALIndex(&wiring.Storage, points)
@@ -136,7 +137,7 @@ func TestReaderContinuesInNewSegments(t *testing.T) {
 			lsn++
 		}
 		var err error
-		if l, err = store.NextSegment(l, 1); err != nil {
+		if l, err = wal.NextSegment(l, 1); err != nil {
 			t.Fatal(err)
 		}
 	}

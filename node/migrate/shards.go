@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"tandem/node/internal/durable"
 	"tandem/node/store"
 	"tandem/shard"
 )
@@ -205,5 +206,5 @@ func writeMarks(dir string, shards []Shard) error {
 		return nil
 	}
 
-	return errors.Join(err, store.SyncDir(dir))
+	return errors.Join(err, durable.SyncDir(dir))
 }

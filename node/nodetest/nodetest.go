@@ -19,6 +19,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
@@ -138,7 +139,7 @@ func DiscardDiskReports() chan bus.DiskReport {
 }
 
 // BeginWAL recovers the existing WAL and opens it for appending.
-func BeginWAL(t *testing.T, wiring *bus.Wiring) store.Log {
+func BeginWAL(t *testing.T, wiring *bus.Wiring) wal.Log {
 	t.Helper()
 
 	found, _, err := store.RecoverLog(wiring.DB, wiring.Config.Data, 0, nil)
@@ -151,7 +152,7 @@ func BeginWAL(t *testing.T, wiring *bus.Wiring) store.Log {
 }
 
 // Store commits parts (each one shard's encoded writes) to the WAL, as the WAL loop does.
-func Store(t *testing.T, wiring *bus.Wiring, l store.Log, parts ...store.Part) store.Log {
+func Store(t *testing.T, wiring *bus.Wiring, l wal.Log, parts ...store.Part) wal.Log {
 	t.Helper()
 
 	l, err := store.Commit(wiring.DB, l, parts...)

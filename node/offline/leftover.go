@@ -11,6 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"tandem/node/internal/durable"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
@@ -209,5 +210,5 @@ func unmark(d dataDir, s int, path string) error {
 	if err := store.SaveMarks(d.db, d.path, d.marks); err != nil {
 		return err
 	}
-	return errors.Join(os.Remove(path), store.SyncDir(d.path))
+	return errors.Join(os.Remove(path), durable.SyncDir(d.path))
 }

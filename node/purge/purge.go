@@ -8,7 +8,9 @@ import (
 
 	"tandem/internal/host"
 	"tandem/node/bus"
+	"tandem/node/internal/durable"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard"
 	"tandem/shard/space"
 )
@@ -108,11 +110,11 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		errs = append(errs, err)
 	}
 	for _, dir := range store.StoreDirs(node.Config.Data) { // otherwise a power loss could bring removed files back
-		errs = append(errs, store.SyncDir(dir))
+		errs = append(errs, durable.SyncDir(dir))
 	}
 
 	dirs, dirsErr := store.ForeignDirs(node.Config.Data)
-	files, filesErr := store.UnexpectedFiles(node.Config.Data)
+	files, filesErr := wal.UnexpectedFiles(node.Config.Data)
 
 	err := errors.Join(behind, errors.Join(errs...), dirsErr, filesErr)
 	if err == nil {
@@ -201,7 +203,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 // awaitPruned waits until the WAL segments up to last have been removed.
 func awaitPruned(dir string, last uint64) error {
 	for deadline := time.Now().Add(pruneTimeout); ; time.Sleep(pollInterval) {
-		left, err := store.SegmentsUpTo(dir, last)
+		left, err := wal.SegmentsUpTo(dir, last)
 		if err != nil || left == 0 {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"tandem/node/config"
 	"tandem/node/links"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard"
 	"tandem/shard/lag"
 	"tandem/shard/views"
@@ -31,7 +32,7 @@ type peerHandshake struct {
 
 // bootstrap obtains the first Raft state of a store that has none yet. It polls the other nodes for their handshakes
 // until awaitBootstrap can decide whether the store founds the cluster or joins it.
-func bootstrap(wiring *bus.Wiring, log store.Log) ([]views.SavedEntry, store.Log, error) {
+func bootstrap(wiring *bus.Wiring, log wal.Log) ([]views.SavedEntry, wal.Log, error) {
 	handshakes := make(chan peerHandshake)
 	done := make(chan struct{})
 	defer close(done)
@@ -54,8 +55,8 @@ func bootstrap(wiring *bus.Wiring, log store.Log) ([]views.SavedEntry, store.Log
 // that it already exists (rules R13 and R14). If this store becomes one of the cluster's initial members, it saves and
 // returns the initial entries of the Raft log. Otherwise it returns no entries, and the store joins later. If founder
 // is false, the store may only join.
-func awaitBootstrap(wiring *bus.Wiring, log store.Log, founder bool, handshakes <-chan peerHandshake) (
-	[]views.SavedEntry, store.Log, error) {
+func awaitBootstrap(wiring *bus.Wiring, log wal.Log, founder bool, handshakes <-chan peerHandshake) (
+	[]views.SavedEntry, wal.Log, error) {
 	layout := wiring.Layout
 	greetings := make([]shard.Greeting, layout.Nodes)
 	ticker := time.NewTicker(waitLogInterval)

@@ -5,6 +5,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/disk"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard"
 	"tandem/shard/views"
 )
@@ -13,7 +14,7 @@ import (
 type Loaded struct {
 	Wiring      *bus.Wiring // a copy of Load's argument, plus the view service; no connection uses it yet
 	Replicas    []Replica   // by shard
-	Log         store.Log
+	Log         wal.Log
 	Segments    []bus.Segment       // the closed WAL segments
 	IndexPoints [][]disk.IndexPoint // by shard: where its entries are in the WAL
 	Doubtful    []int               // the shards whose logs may have lost their last writes (rule R102)
@@ -75,7 +76,7 @@ func Load(early *bus.Wiring, recovered Recovered) (Loaded, error) {
 		Wiring:      &wiring,
 		Replicas:    replicas,
 		Log:         log,
-		Segments:    withFilled(recovered.Segments, store.StateOf(recovered.log), store.StateOf(log)),
+		Segments:    withFilled(recovered.Segments, wal.StateOf(recovered.log), wal.StateOf(log)),
 		IndexPoints: summary.points,
 		Doubtful:    recovered.doubtful,
 	}, nil

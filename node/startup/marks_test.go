@@ -14,6 +14,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/node/offline"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard"
 )
 
@@ -65,11 +66,11 @@ func TestAcceptLossRejectsUnseenWALCorruption(t *testing.T) {
 	for range 2 {
 		l = nodetest.Store(t, wiring, l, store.RaftPart(store.RaftFamilyID(wiring.DB), nil, nil))
 		var bad error
-		l, bad = store.NextSegment(l, 1)
+		l, bad = wal.NextSegment(l, 1)
 		err = errors.Join(err, bad)
 	}
 	dataDir := t.TempDir()
-	err = errors.Join(err, os.CopyFS(dataDir, os.DirFS(wiring.Config.Data)), os.Remove(store.SegmentPath(dataDir, 3)))
+	err = errors.Join(err, os.CopyFS(dataDir, os.DirFS(wiring.Config.Data)), os.Remove(wal.SegmentPath(dataDir, 3)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"tandem/node/disk"
 	"tandem/node/nodetest"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard/walcheck"
 )
 
@@ -24,7 +25,7 @@ func mustReadWAL(t *testing.T, wiring *bus.Wiring, shards ...int) walContents {
 }
 
 // replayAndBegin replays the WAL and opens it for writing, as Open does.
-func replayAndBegin(t *testing.T, wiring *bus.Wiring, found walContents, shards ...int) (store.Log, []bus.Segment) {
+func replayAndBegin(t *testing.T, wiring *bus.Wiring, found walContents, shards ...int) (wal.Log, []bus.Segment) {
 	t.Helper()
 	if err := replayWAL(wiring, found.recovery); err != nil {
 		t.Fatal(err)
@@ -55,7 +56,7 @@ func TestNewWALContinuesFromRocksDB(t *testing.T) {
 			t.Fatalf("without the WAL: got %+v, want DamagedEnd", lost.verdict)
 		}
 		log, _ := replayAndBegin(t, wiring, lost)
-		if at := store.StateOf(log).Sequence; at < found.Last {
+		if at := wal.StateOf(log).Sequence; at < found.Last {
 			t.Errorf("the new WAL continues after batch %d, want at least %d", at, found.Last)
 		}
 		if again := mustReadWAL(t, wiring); again.verdict.End != walcheck.CleanEnd {
@@ -76,7 +77,7 @@ func TestSegmentsFromBeforeARestartArePruned(t *testing.T) {
 	for range 3 {
 		l = nodetest.Store(t, wiring, l, part)
 		var err error
-		if l, err = store.NextSegment(l, 1); err != nil {
+		if l, err = wal.NextSegment(l, 1); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -85,18 +86,18 @@ func TestSegmentsFromBeforeARestartArePruned(t *testing.T) {
 	if len(segments) != 4 {
 		t.Fatalf("got segments %+v, want 4", segments)
 	}
-	before := store.StateOf(log)
+	before := wal.StateOf(log)
 	log = nodetest.Store(t, wiring, log, part)
 	node := &bus.Node{Config: wiring.Config, Log: wiring.Log}
-	pruning := disk.Pruning{Flushed: store.StateOf(log).Flushed, InSync: true}
+	pruning := disk.Pruning{Flushed: wal.StateOf(log).Flushed, InSync: true}
 	if left := disk.Prune(node, segments, pruning); len(left) > 0 {
 		t.Errorf("got remaining segments %+v, want none", left)
 	}
 
-	for store.StateOf(log).Segment < 7 {
+	for wal.StateOf(log).Segment < 7 {
 		log = nodetest.Store(t, wiring, log, part)
 	}
-	if filled := withFilled(nil, before, store.StateOf(log)); len(filled) != 2 || filled[0].Number != 5 {
+	if filled := withFilled(nil, before, wal.StateOf(log)); len(filled) != 2 || filled[0].Number != 5 {
 		t.Errorf("got %+v as the segments that start-up has filled, want 5 and 6", filled)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
@@ -29,7 +30,7 @@ type Replica struct {
 // LoadReplicas reads the metadata of the given shards, and returns it indexed by shard. It wipes a replica that has
 // data but no log position, which is what an interrupted snapshot leaves. It also discards an event log if retention is
 // off now, or was off for the latest writes, because that log would get a hole.
-func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, store.Log, error) {
+func LoadReplicas(wiring *bus.Wiring, shards []int, log wal.Log) ([]Replica, wal.Log, error) {
 	replicas := make([]Replica, wiring.Layout.Shards)
 	now := host.Clock()
 
@@ -72,7 +73,7 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log store.Log) ([]Replica, s
 	return replicas, log, nil
 }
 
-func wipeAroundSuffix(db store.DB, log store.Log, s int) (_ store.Log, err error) {
+func wipeAroundSuffix(db store.DB, log wal.Log, s int) (_ wal.Log, err error) {
 	for _, part := range store.WipeAroundSuffix(s, store.FamilyID(db, s)) {
 		if part.Change == store.FlushCopy && err == nil {
 			err = store.FlushShard(db, s)

@@ -6,6 +6,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard"
 	"tandem/shard/views"
 )
@@ -17,7 +18,7 @@ var ErrStopped = errors.New("start-up interrupted by a signal")
 type Recovered struct {
 	Segments []bus.Segment // WAL segments written before this start
 
-	log      store.Log
+	log      wal.Log
 	doubtful []int // the shards whose logs may have lost their last writes (rule R102)
 	summary  walSummary
 	raft     []views.SavedEntry // Raft's saved state; empty if the store has yet to join the cluster

@@ -9,6 +9,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
+	"tandem/node/wal"
 	"tandem/shard"
 	"tandem/shard/replica"
 )
@@ -35,16 +36,16 @@ func restart(t *testing.T, old *bus.Wiring) (*bus.Wiring, Replica) {
 }
 
 // appendToWAL syncs a part to the WAL without writing it to RocksDB.
-func appendToWAL(t *testing.T, db store.DB, log store.Log, part store.Part) {
+func appendToWAL(t *testing.T, db store.DB, log wal.Log, part store.Part) {
 	t.Helper()
 
 	var err error
 	log, batch := store.EncodeBatch(db, log, []store.Part{part}, nil)
-	if blocks, needed := store.NeedsSegment(log, batch); needed {
-		log, err = store.NextSegment(log, blocks)
+	if blocks, needed := wal.NeedsSegment(log, batch); needed {
+		log, err = wal.NextSegment(log, blocks)
 	}
 	if err == nil {
-		_, err = store.Append(log, batch)
+		_, err = wal.Append(log, batch)
 	}
 	if err != nil {
 		t.Fatal(err)

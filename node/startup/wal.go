@@ -9,6 +9,7 @@ import (
 	"tandem/node/disk"
 	"tandem/node/store"
 	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard"
 	"tandem/shard/space"
 	"tandem/shard/walcheck"
@@ -16,7 +17,7 @@ import (
 
 // walContents is the result of reading the WAL.
 type walContents struct {
-	recovery wal.Recovery
+	recovery format.Recovery
 	verdict  walcheck.Verdict
 	summary  walSummary
 }
@@ -55,8 +56,8 @@ func markLostWrites(node *bus.Node, found walContents, marks map[int]shard.Mark)
 }
 
 // replayWAL applies the batches that RocksDB is missing.
-func replayWAL(wiring *bus.Wiring, recovery wal.Recovery) error {
-	unexpected, err := store.UnexpectedFiles(wiring.Config.Data)
+func replayWAL(wiring *bus.Wiring, recovery format.Recovery) error {
+	unexpected, err := wal.UnexpectedFiles(wiring.Config.Data)
 	if len(unexpected) > 0 {
 		wiring.Log.Warn("ignoring unexpected files in the WAL directory", "files", unexpected)
 	}
@@ -68,7 +69,7 @@ func replayWAL(wiring *bus.Wiring, recovery wal.Recovery) error {
 }
 
 // beginWAL opens the WAL for writing after the replayed segments, and returns those segments for later pruning.
-func beginWAL(wiring *bus.Wiring, found walContents, shards []int) (store.Log, []bus.Segment, error) {
+func beginWAL(wiring *bus.Wiring, found walContents, shards []int) (wal.Log, []bus.Segment, error) {
 	log, err := store.BeginLog(wiring.DB, found.recovery, wiring.Start.Number, shards)
 	if err != nil {
 		return log, nil, err
@@ -89,7 +90,7 @@ func beginWAL(wiring *bus.Wiring, found walContents, shards []int) (store.Log, [
 }
 
 // withFilled adds the segments that start-up's own writes have filled between two states of the WAL.
-func withFilled(segments []bus.Segment, before, after store.LogState) []bus.Segment {
+func withFilled(segments []bus.Segment, before, after wal.State) []bus.Segment {
 	for n := before.Segment + 1; n < after.Segment; n++ {
 		segments = append(segments, bus.Segment{Number: n, Last: after.Sequence, Bytes: space.MinSegmentBytes})
 	}

@@ -223,9 +223,9 @@ var nodeMetrics = [...]metric{
 	{"tandem_disk_size_bytes", "Size of the data directory's file system.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.store.DiskSize) })},
 	{"tandem_log_bytes", "Size of the retained WAL.", gauge, nil,
-		whenServing(func(s *scrape) float64 { return float64(s.store.LogBytes) })},
+		whenServing(func(s *scrape) float64 { return float64(s.store.WAL.Bytes) })},
 	{"tandem_log_segments", "Number of retained WAL segments.", gauge, nil,
-		whenServing(func(s *scrape) float64 { return float64(s.store.LogSegments) })},
+		whenServing(func(s *scrape) float64 { return float64(s.store.WAL.Segments) })},
 	{"tandem_rocksdb_memory_bytes", "RocksDB memory, by use.", gauge, []string{"of"},
 		func(s *scrape) []sample {
 			return []sample{{float64(s.store.Memtables), []string{"memtables"}},

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"tandem/node/wal"
 )
 
 // CheckAccess returns an error unless this process may read the store in dir, and write where a node has to.
@@ -14,7 +16,7 @@ func CheckAccess(dir string) error {
 	for _, name := range append([]string{"."}, names...) {
 		var mode uint32 = unix.R_OK
 		switch {
-		case name == "." || name == logDirName || name == "LOCK":
+		case name == "." || name == wal.DirName || name == "LOCK":
 			mode |= unix.W_OK
 		case !isStoreFile(name):
 			continue

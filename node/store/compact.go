@@ -16,6 +16,7 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
+	"tandem/node/wal"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/space"
@@ -324,24 +325,8 @@ func ReadPurge(value []byte) (PurgeRecord, error) {
 	return PurgeRecord{Since: since, Purged: value[8] == 1}, nil
 }
 
-// SegmentsUpTo counts the WAL segments in a data directory whose number is at most last.
-func SegmentsUpTo(dir string, last uint64) (int, error) {
-	entries, err := os.ReadDir(filepath.Join(dir, logDirName))
-
-	count := 0
-	for _, entry := range entries {
-		var number uint64
-		_, err := fmt.Sscanf(entry.Name(), segmentFormat, &number)
-		if err == nil && number <= last && entry.Name() == fmt.Sprintf(segmentFormat, number) {
-			count++
-		}
-	}
-
-	return count, err
-}
-
 // StoreDirs returns the directories from which a purge removes files.
-func StoreDirs(dir string) []string { return []string{dir, filepath.Join(dir, logDirName)} }
+func StoreDirs(dir string) []string { return []string{dir, filepath.Join(dir, wal.DirName)} }
 
 // ForeignDirs returns the subdirectories of a data directory that are not part of the store, such as stores that were
 // set aside. They may contain users, and purges do not touch them.
@@ -350,7 +335,7 @@ func ForeignDirs(dir string) ([]string, error) {
 
 	var others []string
 	for _, entry := range entries {
-		if entry.IsDir() && !slices.Contains([]string{logDirName, "lost+found", ".ssh"}, entry.Name()) {
+		if entry.IsDir() && !slices.Contains([]string{wal.DirName, "lost+found", ".ssh"}, entry.Name()) {
 			others = append(others, filepath.Join(dir, entry.Name()))
 		}
 	}

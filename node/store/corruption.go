@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/node/internal/durable"
 	"tandem/shard"
 	"tandem/shard/walcheck"
 )
@@ -204,7 +205,7 @@ func SaveMarks(db DB, dir string, marks map[int]shard.Mark) error {
 				err = nil
 			}
 
-			return errors.Join(err, SyncDir(dir))
+			return errors.Join(err, durable.SyncDir(dir))
 		}
 	}
 

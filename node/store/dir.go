@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"tandem/node/internal/durable"
 )
 
 var (
@@ -74,7 +76,7 @@ func RepairCurrent(dir string, names []string) bool {
 		return false
 	}
 
-	return SyncDir(dir) == nil
+	return durable.SyncDir(dir) == nil
 }
 
 // unusable is the content of the file UnusableName. As an error, it wraps the one that its code stands for.
@@ -192,7 +194,7 @@ func SetAside(dir string, now time.Time) (string, error) {
 	if err := os.MkdirAll(unfinished, 0o755); err != nil {
 		return "", err
 	}
-	if err := SyncDir(dir); err != nil {
+	if err := durable.SyncDir(dir); err != nil {
 		return "", err
 	}
 
@@ -201,7 +203,7 @@ func SetAside(dir string, now time.Time) (string, error) {
 	if err := moveInto(unfinished, dir, slices.DeleteFunc(names, stays)); err != nil {
 		return "", err
 	}
-	if err := errors.Join(SyncDir(unfinished), SyncDir(dir)); err != nil {
+	if err := errors.Join(durable.SyncDir(unfinished), durable.SyncDir(dir)); err != nil {
 		return "", err
 	}
 
@@ -210,7 +212,7 @@ func SetAside(dir string, now time.Time) (string, error) {
 		return "", err
 	}
 
-	return aside, SyncDir(dir)
+	return aside, durable.SyncDir(dir)
 }
 
 // DeleteAside deletes a store that was set aside. It keeps any file that is not the store's own, and then fails.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"tandem/node/wal"
 )
 
 func TestCurrentIsRepairedIfThereIsOneManifest(t *testing.T) {
@@ -93,7 +95,7 @@ func TestRemainsOfAStoreAreNotOverwritten(t *testing.T) {
 			t.Errorf("a directory with only %s was opened as a complete store", name)
 		}
 	}
-	if ContainsStore([]string{MarksName, syncNoteName, asidePrefix + "x", "lost+found", "db-0.log", "wallet"}) {
+	if ContainsStore([]string{MarksName, wal.SyncNoteName, asidePrefix + "x", "lost+found", "db-0.log", "wallet"}) {
 		t.Error("a directory without a database counts as a store")
 	}
 }

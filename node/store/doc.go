@@ -1,6 +1,6 @@
-// Package store manages a node's data directory: the write-ahead log (WAL), the RocksDB database, and a few small
-// files next to them. It is the only serving code that calls RocksDB or touches WAL files, whose format is defined in
-// package wal. The node decides when to write, flush and compact.
+// Package store manages a node's data directory: the RocksDB database, and a few small files next to it. It is the only
+// serving code that calls RocksDB. It also encodes and replays the batches of the write-ahead log (WAL), whose files
+// belong to package wal. The node decides when to write, flush and compact.
 //
 // A DB is a set of handles. All its copies see the column family that ChangeFamily gives a shard. Functions that
 // replace Raft's handle return a new DB. RocksDB's errors wrap ErrStore; IsCorruption and IsDiskError classify them.
@@ -25,7 +25,7 @@
 //
 // The column family "raft" has the view service's log, hard state and snapshot, and the key "applied", its equivalent
 // of "ma". The default column family has the local keys, which are not replicated: "facts" (Identity), "start" (recent
-// starts), "log" (wal.Note), "grace", "retention", "marks", "dropped" and "purge" (PurgeRecord).
+// starts), "log" (format.Note), "grace", "retention", "marks", "dropped" and "purge" (PurgeRecord).
 //
 // # Values
 //

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/node/internal/durable"
 	"tandem/shard"
 	"tandem/shard/replica"
 )
@@ -41,7 +42,7 @@ func SetCopyAside(db DB, s int, kind replica.AsideKind) (string, error) {
 	names, err := ListDir(temp)
 	for _, name := range append(names, ".") {
 		if !strings.HasSuffix(name, tableSuffix) { // those are synced already
-			err = errors.Join(err, SyncDir(filepath.Join(temp, name)))
+			err = errors.Join(err, durable.SyncDir(filepath.Join(temp, name)))
 		}
 	}
 
@@ -51,7 +52,7 @@ func SetCopyAside(db DB, s int, kind replica.AsideKind) (string, error) {
 		err = os.Rename(temp, path)
 	}
 
-	return path, errors.Join(err, SyncDir(db.dir))
+	return path, errors.Join(err, durable.SyncDir(db.dir))
 }
 
 // AsideCopy is a result of SetCopyAside, as STATUS reports it.
@@ -132,7 +133,7 @@ func RemoveAsideCopy(path string) error {
 		return err
 	}
 
-	return errors.Join(os.RemoveAll(path), SyncDir(filepath.Dir(path)))
+	return errors.Join(os.RemoveAll(path), durable.SyncDir(filepath.Dir(path)))
 }
 
 // OpenAsideCopy opens what is readable of a result of SetCopyAside, without changing it. The result has one shard, and

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
@@ -180,7 +181,7 @@ func TestBatchesCountAnAddedShard(t *testing.T) {
 	l, _ = EncodeBatch(db, l, []Part{{Shard: 7, Wiped: true}}, nil)
 	_, batch := EncodeBatch(db, l, []Part{ProbePart(nil)}, nil)
 
-	head := LogPieces([]wal.Piece{{Kind: wal.Whole, Batch: batch}})[0].Head
+	head := LogPieces([]format.Piece{{Kind: format.Whole, Batch: batch}})[0].Head
 	if !slices.Contains(head.Counts, walcheck.PartCount{Shard: 7, Total: 1}) {
 		t.Errorf("got counts %v, want one for shard 7", head.Counts)
 	}
@@ -217,7 +218,7 @@ func TestRetargetEqualsSerializingAgain(t *testing.T) {
 }
 
 // stageUsers creates a staged copy of shard 0, and commits a snapshot of n users to it.
-func stageUsers(t *testing.T, db DB, l Log, n int) Log {
+func stageUsers(t *testing.T, db DB, l wal.Log, n int) wal.Log {
 	t.Helper()
 	_, err := ChangeFamily(db, 0, StageCopy)
 	mustDo(t, err)

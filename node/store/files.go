@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
+	"tandem/node/internal/durable"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -50,7 +50,7 @@ func WriteSealed(path string, value any) error {
 		return err
 	}
 
-	return errors.Join(WriteFileAtomic(path, text), SyncDir(filepath.Dir(path)))
+	return errors.Join(WriteFileAtomic(path, text), durable.SyncDir(filepath.Dir(path)))
 }
 
 // WriteFileAtomic atomically replaces a file, and syncs its contents. The caller must sync the directory.
@@ -67,39 +67,6 @@ func WriteFileAtomic(path string, text []byte) error {
 	}
 
 	return os.Rename(temp, path)
-}
-
-// SyncDir makes the entries of a directory durable. Until then, a power loss can undo any rename, creation or removal.
-func SyncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-
-	return errors.Join(f.Sync(), f.Close())
-}
-
-// syncParents syncs all ancestors of a new directory. Syncing the directory itself makes its entries durable, but not
-// its own entry in its parent. Parents that are inaccessible, read-only or cannot be synced are skipped, because this
-// process cannot have created anything in them.
-func syncParents(dir string) error {
-	path, err := filepath.Abs(dir)
-	if err != nil {
-		return err
-	}
-
-	for path != filepath.Dir(path) {
-		path = filepath.Dir(path)
-
-		err := SyncDir(path)
-		skip := errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
-			errors.Is(err, unix.EROFS) || errors.Is(err, unix.EINVAL)
-		if err != nil && !skip {
-			return err
-		}
-	}
-
-	return nil
 }
 
 // AgesName is the file in the data directory that keeps shard.Ages across restarts.

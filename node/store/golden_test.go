@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/views"
@@ -174,7 +174,7 @@ func TestGoldenRaftPart(t *testing.T) {
 }
 
 func TestGoldenLogNote(t *testing.T) {
-	golden(t, "log-note", encodeLogNote(wal.Note{LogID: 1 << 56, Flushed: 2, Void: 3, Begun: 4}))
+	golden(t, "log-note", encodeLogNote(format.Note{LogID: 1 << 56, Flushed: 2, Void: 3, Begun: 4}))
 }
 
 func TestGoldenIdentity(t *testing.T) {

@@ -2,111 +2,49 @@ package store
 
 import (
 	"encoding/binary"
-	"errors"
-	"math/rand/v2"
-	"os"
-	"path/filepath"
+	"fmt"
 	"slices"
 
 	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard/walcheck"
 )
 
-// Log is the state of the WAL's single writer. Each batch passes through three steps, in this order: EncodeBatch,
-// NextSegment if NeedsSegment says so, and Append or Submit.
-//
-// Use only the Log that was returned last: copies share the file, the buffer and the totals. After an error, do not
-// write again, because a part of the failed write may be on disk.
-// SaveFlush uses nothing that writes change in place, so another goroutine may run it on a copy.
-type Log struct {
-	db               DB
-	note             wal.Note // what the database knows of this WAL: its id, which segments count, and the last flush
-	nextSegmentBytes int64    // the size to give later segments; 0 for the smallest
-	sequence         uint64   // sequence number of the last batch that was encoded
-	buffer           []byte   // write buffer, aligned for direct I/O
-
-	// The current segment. Its first block is the header, and one block after the batches stays free for the footer.
-	file          file
-	open          bool   // file is valid; otherwise the next batch needs a new segment
-	direct        bool   // file was opened with directFlags; otherwise each write must be followed by a sync
-	segment       uint64 // the segment's number
-	blocks        int    // the segment's size in blocks
-	next          int    // index of the block to write next
-	headerFlushed uint64 // the last batch that RocksDB had flushed, as the segment's header records it
-
-	// What this process has written. The heads of later batches repeat these counts, a few shards at a time, so that
-	// recovery can tell which shards a missing batch belonged to.
-	start   uint64   // the store's start number, which identifies this run of the process
-	batches uint64   // number of batches written
-	held    []int    // the shards that the store had at start-up, and those written since
-	totals  []uint64 // number of parts written, indexed by shard; Raft's are at walcheck.RaftShard
+// ForWAL returns what package wal needs of a database.
+func ForWAL(db DB) wal.Database {
+	return wal.Database{
+		Dir: db.dir,
+		ReadNote: func() (format.Note, error) {
+			value, err := GetLocal(db, logNoteKey)
+			if err != nil {
+				return format.Note{}, err
+			}
+			return decodeLogNote(value)
+		},
+		SaveNote: func(note format.Note) error { return PutLocal(db, logNoteKey, encodeLogNote(note)) },
+	}
 }
 
-// BeginLog prepares the WAL for writing. start is the store's start number, and held lists the store's shards. Replay
-// must already have been called with r. BeginLog records in the database that all existing segments are obsolete, so
-// that later recoveries ignore whatever is torn or corrupt in them. The first batch goes into a new segment.
-func BeginLog(db DB, r wal.Recovery, start uint64, held []int) (Log, error) {
-	// The old note may name a segment whose file is gone, and no number may be used twice.
-	lastSegment := max(r.Note.Begun, r.Note.Void)
-	if n := len(r.Segments); n > 0 {
-		lastSegment = max(lastSegment, r.Segments[n-1].Number)
-	}
-
-	note := wal.Note{
-		LogID:   r.Note.LogID,
-		Flushed: r.Last,      // RocksDB's files have all batches up to this one
-		Void:    lastSegment, // the segments up to this one are obsolete
-		Begun:   lastSegment, // the newest segment that is known to have been started
-	}
-	isNew := note.LogID == 0
-	if isNew {
-		note.LogID = rand.Uint64() | 1 // never 0, which means that there is no WAL
-	}
-
-	l := Log{
-		db:       db,
-		note:     note,
-		segment:  lastSegment,
-		sequence: r.Last,
-		start:    start,
-		held:     held,
-		totals:   make([]uint64, walcheck.RaftShard+1),
-	}
-
-	logDir := filepath.Join(db.dir, logDirName)
-	if err := os.MkdirAll(logDir, 0o755); err != nil {
-		return l, err
-	}
-
-	// The previous process may have been killed between renaming a file and syncing its directory. Sync the directories
-	// now, because this process relies on the file names that it found.
-	if err := errors.Join(SyncDir(logDir), SyncDir(db.dir)); err != nil {
-		return l, err
-	}
-	if isNew {
-		if err := syncParents(db.dir); err != nil {
-			return l, err
-		}
-	}
-
-	return l, PutLocal(db, logNoteKey, encodeLogNote(note))
+// BeginLog is wal.Begin for the WAL of db. Replay must already have been called with r.
+func BeginLog(db DB, r format.Recovery, start uint64, held []int) (wal.Log, error) {
+	return wal.Begin(ForWAL(db), r, start, held)
 }
 
 // Commit durably appends parts to the WAL as one batch, then applies the batch to RocksDB.
 //
-// Commit is for start-up code and tools. A serving node takes the three steps of a Log itself, and writes to RocksDB
-// on another goroutine.
-func Commit(db DB, l Log, parts ...Part) (Log, error) {
+// Commit is for start-up code and tools. A serving node takes the three steps of a wal.Log itself, and writes to
+// RocksDB on another goroutine.
+func Commit(db DB, l wal.Log, parts ...Part) (wal.Log, error) {
 	l, batch := EncodeBatch(db, l, parts, nil)
 
 	var err error
-	if blocks, needed := NeedsSegment(l, batch); needed {
-		l, err = NextSegment(l, blocks)
+	if blocks, needed := wal.NeedsSegment(l, batch); needed {
+		l, err = wal.NextSegment(l, blocks)
 		if err != nil {
 			return l, err
 		}
 	}
-	l, err = Append(l, batch)
+	l, err = wal.Append(l, batch)
 	if err != nil {
 		return l, err
 	}
@@ -114,11 +52,11 @@ func Commit(db DB, l Log, parts ...Part) (Log, error) {
 	return l, WriteBatch(db, batch)
 }
 
-// EncodeBatch builds the log's next batch from parts, reusing the memory of buffer. The batch must be passed to Append
-// or Submit before another one is encoded.
-func EncodeBatch(db DB, l Log, parts []Part, buffer []byte) (Log, []byte) {
-	l.sequence++
-	l.batches++
+// EncodeBatch builds the log's next batch from parts, reusing the memory of buffer. The batch must be passed to
+// wal.Append or wal.Submit before another one is encoded.
+func EncodeBatch(db DB, l wal.Log, parts []Part, buffer []byte) (wal.Log, []byte) {
+	l.Sequence++
+	l.Tally.Batches++
 
 	// Count each part towards its shard.
 	shards := make([]int, len(parts))
@@ -130,107 +68,51 @@ func EncodeBatch(db DB, l Log, parts []Part, buffer []byte) (Log, []byte) {
 
 		s := parts[i].Shard
 		shards[i] = s
-		if isFirstWrite := l.totals[s] == 0; isFirstWrite && !slices.Contains(l.held, s) {
-			l.held = append(slices.Clip(l.held), s) // a copy, because BeginLog's caller shares the array
+		if isFirstWrite := l.Tally.Totals[s] == 0; isFirstWrite && !slices.Contains(l.Tally.Held, s) {
+			l.Tally.Held = append(slices.Clip(l.Tally.Held), s) // a copy, because BeginLog's caller shares the array
 		}
 	}
-	head := walcheck.CountParts(l.start, l.batches, shards, l.held, l.totals)
+	head := walcheck.CountParts(l.Tally.Start, l.Tally.Batches, shards, l.Tally.Held, l.Tally.Totals)
 
 	// A batch is its head, the parts, and the batch's sequence number for each column family that they touch.
 	all := make([]Part, 0, len(parts)+2)
 	all = append(all, Part{Bytes: appendBatchHead(nil, head)})
 	all = append(all, parts...)
-	all = append(all, AppliedPart(db, parts, l.sequence))
+	all = append(all, AppliedPart(db, parts, l.Sequence))
 
 	batch := JoinParts(buffer, all)
-	binary.LittleEndian.PutUint64(batch, l.sequence) // RocksDB's format begins with a field for a sequence number
+	binary.LittleEndian.PutUint64(batch, l.Sequence) // RocksDB's format begins with a field for a sequence number
 
 	return l, batch
 }
 
-// NeedsSegment reports whether NextSegment must be called before batch can be appended, and with how many blocks.
-func NeedsSegment(l Log, batch []byte) (blocks int, needed bool) {
-	const header, footer = 1, 1
-	n := wal.BlocksOf(len(batch))
-	fits := l.open && l.next+n+footer <= l.blocks
+// logNoteKey is the local key that stores a format.Note, the database's record of its WAL. Each field of the note
+// takes 8 bytes.
+const logNoteKey = "log"
 
-	return header + n + footer, !fits
-}
-
-// Append durably writes a batch from EncodeBatch to the current segment, which must have room for it.
-func Append(l Log, batch []byte) (Log, error) {
-	const ahead = 0 // no earlier batch is still in flight
-	l.buffer = wal.AppendBatch(roomFor(l.buffer, LogBytes(batch)), l.note.LogID, l.segment, l.sequence, ahead, batch)
-	offset := int64(l.next) * wal.BlockSize
-	l.next += len(l.buffer) / wal.BlockSize
-
-	if err := writeAt(l.file, l.buffer, offset); err != nil {
-		return l, err
+// decodeLogNote decodes the value of logNoteKey, which is nil if the database never had a WAL.
+func decodeLogNote(value []byte) (format.Note, error) {
+	if value == nil {
+		return format.Note{}, nil
 	}
-	if l.direct { // the write was durable when it returned
-		return l, nil
+	if len(value) != 32 {
+		return format.Note{}, fmt.Errorf("%w: its record of the WAL's position is corrupt: it has %d bytes, expected "+
+			"32", ErrDataDir, len(value))
 	}
 
-	return l, syncFile(l.file)
+	return format.Note{
+		LogID:   binary.BigEndian.Uint64(value),
+		Flushed: binary.BigEndian.Uint64(value[8:]),
+		Void:    binary.BigEndian.Uint64(value[16:]),
+		Begun:   binary.BigEndian.Uint64(value[24:]),
+	}, nil
 }
 
-// roomFor returns an empty, aligned buffer for size bytes. It reuses buffer if that is large enough.
-func roomFor(buffer []byte, size int64) []byte {
-	if int64(cap(buffer)) < size {
-		return alignedBuffer(2 * int(size))
-	}
+// encodeLogNote returns the value of logNoteKey.
+func encodeLogNote(note format.Note) []byte {
+	value := binary.BigEndian.AppendUint64(nil, note.LogID)
+	value = binary.BigEndian.AppendUint64(value, note.Flushed)
+	value = binary.BigEndian.AppendUint64(value, note.Void)
 
-	return buffer[:0]
+	return binary.BigEndian.AppendUint64(value, note.Begun)
 }
-
-// WithSegmentBytes sets the size that NextSegment aims for. The current segment keeps its size, and so does a
-// preallocated file that is at most twice as large.
-func WithSegmentBytes(l Log, bytes int64) Log {
-	l.nextSegmentBytes = bytes
-	return l
-}
-
-// SaveFlush is the first of two steps after RocksDB has durably flushed all batches up to sequence: it records that in
-// the database. It takes several syncs, so it may run on a copy of the log while the original is written.
-func SaveFlush(l Log, sequence uint64) error {
-	if sequence == l.note.Flushed { // always so before the first segment, for which NextSegment writes the note
-		return nil
-	}
-
-	l.note.Flushed = sequence
-	l.note.Begun = l.segment
-
-	return PutLocal(l.db, logNoteKey, encodeLogNote(l.note))
-}
-
-// AdoptSavedFlush is the second step: the headers of later segments will record the flush too. SaveFlush must have
-// succeeded, because if a header had the higher number, recovery would mistake the database for an outdated copy.
-func AdoptSavedFlush(l Log, sequence uint64) Log {
-	l.note.Flushed = sequence
-	return l
-}
-
-// LogState describes the last batch and the current segment of a Log.
-type LogState struct {
-	Sequence uint64 // sequence number of the last batch
-	Segment  uint64 // number of the current segment; 0 if the store never had one
-	Flushed  uint64 // the segment header's record of the last batch that RocksDB had flushed
-	Bytes    int64  // size of the segment
-	Outdated bool   // RocksDB has flushed more since the segment was started
-	Direct   bool   // the segment is written with direct I/O
-}
-
-// StateOf returns the state of a log.
-func StateOf(l Log) LogState {
-	return LogState{
-		Sequence: l.sequence,
-		Segment:  l.segment,
-		Flushed:  l.headerFlushed,
-		Bytes:    int64(l.blocks) * wal.BlockSize,
-		Outdated: l.open && l.note.Flushed > l.headerFlushed,
-		Direct:   l.direct,
-	}
-}
-
-// LogBytes returns the number of bytes that a batch takes in the WAL.
-func LogBytes(batch []byte) int64 { return int64(wal.BlocksOf(len(batch))) * wal.BlockSize }

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard/views"
 )
 
 // storeWithSegments creates a store with one Raft batch per segment, and flushes after batch number flushed. It calls
 // at with the data directory after each batch.
-func storeWithSegments(t *testing.T, batches, flushed int, at func(dir string, batch int)) (db DB, l Log) {
+func storeWithSegments(t *testing.T, batches, flushed int, at func(dir string, batch int)) (db DB, l wal.Log) {
 	t.Helper()
 	dir := t.TempDir()
 	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
@@ -21,18 +22,18 @@ func storeWithSegments(t *testing.T, batches, flushed int, at func(dir string, b
 		db, err = AddFamilies(db, []int{0})
 	}
 	if err == nil {
-		l, err = BeginLog(db, wal.Recovery{}, 1, []int{0})
+		l, err = BeginLog(db, format.Recovery{}, 1, []int{0})
 	}
 	for n := 1; n <= batches && err == nil; n++ {
 		if n > 1 {
-			l, err = NextSegment(l, 1)
+			l, err = wal.NextSegment(l, 1)
 		}
 		if err == nil {
 			saved := []views.SavedEntry{{Key: "h", Value: []byte{byte(n)}}}
 			l, err = Commit(db, l, RaftPart(RaftFamilyID(db), saved, nil))
 		}
 		if n == flushed && err == nil {
-			l, err = AdoptSavedFlush(l, uint64(n)), errors.Join(Flush(db, true), SaveFlush(l, uint64(n)))
+			l, err = wal.AdoptSavedFlush(l, uint64(n)), errors.Join(Flush(db, true), wal.SaveFlush(l, uint64(n)))
 		}
 		if err == nil {
 			at(dir, n)
@@ -59,7 +60,7 @@ func copyOf(t *testing.T, dir string, without ...string) string {
 }
 
 // recoverIn opens the store in a directory and recovers its WAL.
-func recoverIn(t *testing.T, dir string) (wal.Recovery, error) {
+func recoverIn(t *testing.T, dir string) (format.Recovery, error) {
 	t.Helper()
 	db, err := Open(Options{Data: dir, Shards: 1, CacheMB: 1}, false, false, false)
 	if err != nil {
@@ -80,15 +81,15 @@ func TestMismatchOfDatabaseAndWALIsDetected(t *testing.T) {
 		if err != nil || r.Damage != "" || r.Last != uint64(i+1) {
 			t.Fatalf("after %d batches: got %+v, error %v; want all of them intact", i+1, r, err)
 		}
-		gone := copyOf(t, dir, filepath.Join(logDirName, filepath.Base(SegmentPath("", uint64(i+1)))))
+		gone := copyOf(t, dir, filepath.Join(wal.DirName, filepath.Base(wal.SegmentPath("", uint64(i+1)))))
 		if r, err = recoverIn(t, gone); err != nil || !strings.Contains(r.Damage, "is missing") {
 			t.Errorf("without the newest of %d segments: got %+v, error %v; want a missing segment", i+1, r, err)
 		}
 	}
 	for _, c := range []struct{ tables, log int }{{1, 4}, {2, 5}, {4, 1}, {5, 2}} {
-		mixed := copyOf(t, dirs[c.tables-1], logDirName)
-		if err := os.CopyFS(filepath.Join(mixed, logDirName), os.DirFS(filepath.Join(dirs[c.log-1],
-			logDirName))); err != nil {
+		mixed := copyOf(t, dirs[c.tables-1], wal.DirName)
+		if err := os.CopyFS(filepath.Join(mixed, wal.DirName), os.DirFS(filepath.Join(dirs[c.log-1],
+			wal.DirName))); err != nil {
 			t.Fatal(err)
 		}
 		if r, err := recoverIn(t, mixed); err != nil || r.Damage == "" {
@@ -102,7 +103,7 @@ func TestMismatchOfDatabaseAndWALIsDetected(t *testing.T) {
 func TestDatabaseFromBeforeARenewedReplicaIsDetected(t *testing.T) {
 	t.Parallel()
 	before := ""
-	db, l := storeWithSegments(t, 1, 0, func(dir string, _ int) { before = copyOf(t, dir, logDirName) })
+	db, l := storeWithSegments(t, 1, 0, func(dir string, _ int) { before = copyOf(t, dir, wal.DirName) })
 	_, err := ChangeFamily(db, 0, RenewCopy)
 	if err != nil {
 		t.Fatal(err)
@@ -112,7 +113,7 @@ func TestDatabaseFromBeforeARenewedReplicaIsDetected(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := copyOf(t, db.dir)
-	if err = os.CopyFS(filepath.Join(before, logDirName), os.DirFS(filepath.Join(now, logDirName))); err != nil {
+	if err = os.CopyFS(filepath.Join(before, wal.DirName), os.DirFS(filepath.Join(now, wal.DirName))); err != nil {
 		t.Fatal(err)
 	}
 	for dir, corrupt := range map[string]bool{before: true, now: false} {
@@ -128,14 +129,14 @@ func TestSegmentThatCannotBeOpenedIsReported(t *testing.T) {
 	t.Parallel()
 	dir := ""
 	storeWithSegments(t, 4, 0, func(at string, _ int) { dir = at })
-	second := filepath.Base(SegmentPath("", 2))
-	path := func(dir, name string) string { return filepath.Join(dir, logDirName, name) }
+	second := filepath.Base(wal.SegmentPath("", 2))
+	path := func(dir, name string) string { return filepath.Join(dir, wal.DirName, name) }
 	for _, newest := range []bool{false, true} {
 		name := second
 		if newest {
-			name = filepath.Base(SegmentPath("", 4))
+			name = filepath.Base(wal.SegmentPath("", 4))
 		}
-		linked := copyOf(t, dir, filepath.Join(logDirName, name))
+		linked := copyOf(t, dir, filepath.Join(wal.DirName, name))
 		if err := os.Symlink("nowhere", path(linked, name)); err != nil {
 			t.Fatal(err)
 		}
@@ -143,7 +144,7 @@ func TestSegmentThatCannotBeOpenedIsReported(t *testing.T) {
 			t.Errorf("%s is a broken link: got %+v, error %v; want that reported", name, r, err)
 		}
 	}
-	blocked := copyOf(t, dir, filepath.Join(logDirName, second))
+	blocked := copyOf(t, dir, filepath.Join(wal.DirName, second))
 	if err := os.Mkdir(path(blocked, second), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -154,10 +155,10 @@ func TestSegmentThatCannotBeOpenedIsReported(t *testing.T) {
 	if err := os.Rename(path(renamed, second), path(renamed, "2.wal")); err != nil {
 		t.Fatal(err)
 	}
-	if r, err := recoverIn(t, renamed); err != nil || r.Last != 4 || len(r.Pieces) != 4 || r.Pieces[1].Kind != wal.Bad {
+	if r, err := recoverIn(t, renamed); err != nil || r.Last != 4 || len(r.Pieces) != 4 || r.Pieces[1].Kind != format.Bad {
 		t.Errorf("renamed segment: got %+v, error %v; want a Bad piece in its place", r, err)
 	}
-	if odd, err := UnexpectedFiles(renamed); err != nil || len(odd) != 1 || odd[0] != path(renamed, "2.wal") {
+	if odd, err := wal.UnexpectedFiles(renamed); err != nil || len(odd) != 1 || odd[0] != path(renamed, "2.wal") {
 		t.Errorf("the renamed segment is not reported: %v, %v", odd, err)
 	}
 }

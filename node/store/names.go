@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"tandem/node/wal"
 )
 
 var (
@@ -15,7 +17,7 @@ var (
 	tableFile    = regexp.MustCompile(`^\d+\.sst$`)
 
 	// databaseFile matches the names that show that a directory has a store. No new store is created beside one.
-	databaseFile = regexp.MustCompile(`^(CURRENT|IDENTITY|(MANIFEST|OPTIONS)-\d+|\d+\.(sst|log)|` + logDirName + `)$`)
+	databaseFile = regexp.MustCompile(`^(CURRENT|IDENTITY|(MANIFEST|OPTIONS)-\d+|\d+\.(sst|log)|` + wal.DirName + `)$`)
 
 	// auxiliaryFile matches RocksDB's lock, its info logs and its temporary files.
 	auxiliaryFile = regexp.MustCompile(`^(LOCK|LOG|LOG\.old\.\d+|(OPTIONS-)?\d+\.dbtmp)$`)
@@ -24,7 +26,7 @@ var (
 	leftoverFile = regexp.MustCompile(`^left-of-\d+\.json(\.new|\.[\dT.]+Z)?$`)
 
 	// noteNames are the files that a node keeps beside RocksDB's.
-	noteNames = [...]string{UnusableName, leftOutName, MarksName, ScrubsName, AgesName, syncNoteName, probeName}
+	noteNames = [...]string{UnusableName, leftOutName, MarksName, ScrubsName, AgesName, wal.SyncNoteName, probeName}
 )
 
 // ContainsStore reports whether a directory with these entries contains a store, or the remains of one.

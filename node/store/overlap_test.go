@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard"
 	"tandem/shard/walcheck"
 )
@@ -27,26 +28,26 @@ func mustSucceed(t *testing.T, errs ...error) {
 }
 
 // nextUserPart creates a user in shard 0 whose LSN is the sequence number of the log's next batch.
-func nextUserPart(l Log, blocks int) Part {
-	entry := loggedEntry(0, l.sequence+1, 1)
-	entry.Name = strings.Repeat("n", 1+(blocks-1)*wal.BlockSize)
+func nextUserPart(db DB, l wal.Log, blocks int) Part {
+	entry := loggedEntry(0, l.Sequence+1, 1)
+	entry.Name = strings.Repeat("n", 1+(blocks-1)*format.BlockSize)
 
-	return EntriesPart(Copy{testLayout, 0, FamilyID(l.db, 0), &Buckets{}, nil, nil}, []shard.Entry{entry}, false, 1)
+	return EntriesPart(Copy{testLayout, 0, FamilyID(db, 0), &Buckets{}, nil, nil}, []shard.Entry{entry}, false, 1)
 }
 
 // submitTogether has batches of the given sizes in flight at once.
-func submitTogether(t *testing.T, a Appender, l Log, blocks ...int) Log {
+func submitTogether(t *testing.T, db DB, a wal.Appender, l wal.Log, blocks ...int) wal.Log {
 	t.Helper()
 	var err error
-	if !l.open {
-		l, err = NextSegment(l, 1)
+	if _, needed := wal.NeedsSegment(l, nil); needed {
+		l, err = wal.NextSegment(l, 1)
 		mustSucceed(t, err)
 	}
 
 	for ahead, n := range blocks {
 		var batch []byte
-		l, batch = EncodeBatch(l.db, l, []Part{nextUserPart(l, n)}, nil)
-		l, err = Submit(a, l, batch, ahead)
+		l, batch = EncodeBatch(db, l, []Part{nextUserPart(db, l, n)}, nil)
+		l, err = wal.Submit(a, l, batch, ahead)
 		mustSucceed(t, err)
 	}
 	for range blocks {
@@ -66,27 +67,28 @@ func openOverlapped(t *testing.T, dir string) DB {
 
 // overlappedStore creates a store whose WAL has two acknowledged batches and four that were in flight together. It
 // returns the beginning of the segment.
-func overlappedStore(t *testing.T) (dir string, segment []byte, a Appender) {
+func overlappedStore(t *testing.T) (dir string, segment []byte, a wal.Appender) {
 	t.Helper()
 	dir = t.TempDir()
 	db, err := AddFamilies(openOverlapped(t, dir), []int{0})
-	l, beginErr := BeginLog(db, wal.Recovery{}, 1, []int{0})
-	a, startErr := StartAppender(db, 4)
+	l, beginErr := BeginLog(db, format.Recovery{}, 1, []int{0})
+	a, startErr := wal.StartAppender(ForWAL(db), 4)
 	mustSucceed(t, err, beginErr, startErr)
 	defer Close(db)
 
-	l = submitTogether(t, a, submitTogether(t, a, l, 1, 1), 1, 2, 1, 1)
-	segment, err = readFile(SegmentPath(dir, 1))
+	submitTogether(t, db, a, submitTogether(t, db, a, l, 1, 1), 1, 2, 1, 1)
+	segment, err = os.ReadFile(wal.SegmentPath(dir, 1))
 	mustSucceed(t, err)
-	if l.next != firstTailBlock+len(tailBlocks) {
-		t.Fatalf("the batches end at block %d", l.next)
+	end := slices.Max(batchEnds(segment))
+	if end != firstTailBlock+len(tailBlocks) {
+		t.Fatalf("the batches end at block %d", end)
 	}
 
-	header, _ := wal.ReadHeader(segment)
-	header.Blocks = l.next + 2
-	copy(segment, wal.AppendHeader(nil, header))
+	header, _ := format.ReadHeader(segment)
+	header.Blocks = end + 2
+	copy(segment, format.AppendHeader(nil, header))
 
-	return dir, segment[:header.Blocks*wal.BlockSize], a
+	return dir, segment[:header.Blocks*format.BlockSize], a
 }
 
 // cutPower returns the segment without the blocks in flight whose bits are set in lost, and the batches before the
@@ -95,7 +97,7 @@ func cutPower(segment []byte, lost int) (left []byte, kept []uint64) {
 	left, kept = slices.Clone(segment), []uint64{1, 2, 3, 4, 5, 6}
 	for i, batch := range tailBlocks {
 		if lost>>i&1 == 1 {
-			clear(left[(firstTailBlock+i)*wal.BlockSize:][:wal.BlockSize])
+			clear(left[(firstTailBlock+i)*format.BlockSize:][:format.BlockSize])
 			kept = kept[:min(len(kept), int(batch)-1)]
 		}
 	}
@@ -120,13 +122,13 @@ func TestEveryOutcomeOfOverlappingWrites(t *testing.T) {
 
 		// The same gap is corruption if anything shows that its batch was stored.
 		known.Synced.Number = uint64(len(kept) + 1)
-		header, _ := wal.ReadHeader(left)
-		written := slices.Clip(left[:len(left)-2*wal.BlockSize])
-		followedBy := func(block []byte) []byte { return slices.Concat(written, block, make([]byte, wal.BlockSize)) }
-		later := followedBy(wal.AppendBatch(nil, header.LogID, 1, 7, 0, make([]byte, wal.BlockSize))[:wal.BlockSize])
+		header, _ := format.ReadHeader(left)
+		written := slices.Clip(left[:len(left)-2*format.BlockSize])
+		followedBy := func(block []byte) []byte { return slices.Concat(written, block, make([]byte, format.BlockSize)) }
+		later := followedBy(format.AppendBatch(nil, header.LogID, 1, 7, 0, make([]byte, format.BlockSize))[:format.BlockSize])
 		for evidence, found := range map[string]bool{
 			"the sync note": judged(left, known).End == walcheck.DamagedEnd,
-			"RocksDB":       wal.End(recovered(left), wal.Tables{Last: known.Synced.Number}).Damage != "",
+			"RocksDB":       format.End(recovered(left), format.Tables{Last: known.Synced.Number}).Damage != "",
 			"a later block": judged(later, walcheck.Known{}).End == walcheck.DamagedEnd,
 		} {
 			if !found {
@@ -143,9 +145,9 @@ func TestFlippedBitAmongOverlappingWrites(t *testing.T) {
 	_, segment, _ := overlappedStore(t)
 
 	for i := range tailBlocks {
-		for _, at := range []int{0, 5, 17, 35, 100, wal.BlockSize - 1} {
+		for _, at := range []int{0, 5, 17, 35, 100, format.BlockSize - 1} {
 			flipped := slices.Clone(segment)
-			flipped[(firstTailBlock+i)*wal.BlockSize+at] ^= 1
+			flipped[(firstTailBlock+i)*format.BlockSize+at] ^= 1
 			for _, sameBoot := range []bool{false, true} {
 				v := walcheck.Judge(LogPieces(recovered(flipped).Pieces), []int{0}, walcheck.Known{SameBoot: sameBoot})
 				if slices.Contains(v.Missing, 0) != sameBoot || v.Doubtful == sameBoot {
@@ -162,7 +164,7 @@ func TestEveryPatternOfTornSectors(t *testing.T) {
 	t.Parallel()
 	const sector, allOld = 512, 0xff
 	_, segment, _ := overlappedStore(t)
-	recycled := wal.AppendBatch(nil, 1, 0, 1, 0, []byte(strings.Repeat("o", wal.BlockSize)))[:wal.BlockSize]
+	recycled := format.AppendBatch(nil, 1, 0, 1, 0, []byte(strings.Repeat("o", format.BlockSize)))[:format.BlockSize]
 
 	var patterns [][5]uint8 // by block in flight: a bit for each sector that was not written
 	for n := range len(tailBlocks) << 8 {
@@ -181,9 +183,9 @@ func TestEveryPatternOfTornSectors(t *testing.T) {
 	for _, pattern := range patterns {
 		left, kept, torn := slices.Clone(segment), []uint64{1, 2, 3, 4, 5, 6}, false
 		for i, old := range pattern {
-			for s := range wal.BlockSize / sector {
+			for s := range format.BlockSize / sector {
 				if old>>s&1 == 1 {
-					copy(left[(firstTailBlock+i)*wal.BlockSize+s*sector:][:sector], recycled[s*sector:])
+					copy(left[(firstTailBlock+i)*format.BlockSize+s*sector:][:sector], recycled[s*sector:])
 					kept = kept[:min(len(kept), int(tailBlocks[i])-1)]
 					torn = torn || old != allOld
 				}
@@ -198,7 +200,7 @@ func TestEveryPatternOfTornSectors(t *testing.T) {
 }
 
 // recoverOverlapped replays the WAL, and checks that start-up and RocksDB see exactly the given batches.
-func recoverOverlapped(t *testing.T, db DB, want []uint64) wal.Recovery {
+func recoverOverlapped(t *testing.T, db DB, want []uint64) format.Recovery {
 	t.Helper()
 	found, seen, err := RecoverLog(db, db.dir, nil, func(seen []uint64, batch []byte) []uint64 {
 		return append(seen, binary.LittleEndian.Uint64(batch))
@@ -226,13 +228,13 @@ func recoverOverlapped(t *testing.T, db DB, want []uint64) wal.Recovery {
 // readLogFrom returns the batches that a repair would read.
 func readLogFrom(t *testing.T, db DB, from uint64) (read []uint64) {
 	t.Helper()
-	r, err := OpenLog(db, from)
+	r, err := wal.OpenReader(ForWAL(db), from)
 	for batch := []byte{}; batch != nil && err == nil; {
-		if r, batch, err = NextBatch(r); batch != nil {
+		if r, batch, err = wal.NextBatch(r); batch != nil {
 			read = append(read, binary.LittleEndian.Uint64(batch))
 		}
 	}
-	CloseLog(r)
+	wal.CloseReader(r)
 	mustSucceed(t, err)
 
 	return read
@@ -248,7 +250,7 @@ func TestPowerLossDuringOverlappingWritesAndRecovery(t *testing.T) {
 		t.Run(fmt.Sprintf("%05b", lost), func(t *testing.T) {
 			dir := t.TempDir()
 			left, want := cutPower(segment, lost)
-			mustSucceed(t, os.CopyFS(dir, os.DirFS(original)), os.WriteFile(SegmentPath(dir, 1), left, 0o600))
+			mustSucceed(t, os.CopyFS(dir, os.DirFS(original)), os.WriteFile(wal.SegmentPath(dir, 1), left, 0o600))
 
 			for start := range uint64(4) {
 				db := openOverlapped(t, dir)
@@ -263,11 +265,15 @@ func TestPowerLossDuringOverlappingWritesAndRecovery(t *testing.T) {
 				mustSucceed(t, err)
 				switch start {
 				case 2:
-					l = submitTogether(t, appender, l, 1, 1)
-					mustSucceed(t, writeAt(l.file, alignedBuffer(wal.BlockSize)[:wal.BlockSize], wal.BlockSize))
+					l = submitTogether(t, db, appender, l, 1, 1)
+					path := wal.SegmentPath(dir, wal.StateOf(l).Segment)
+					data, err := os.ReadFile(path)
+					mustSucceed(t, err)
+					clear(data[format.BlockSize:][:format.BlockSize])
+					mustSucceed(t, os.WriteFile(path, data, 0o600))
 				case 3:
-					l = submitTogether(t, appender, l, 1)
-					want = append(want, l.sequence)
+					l = submitTogether(t, db, appender, l, 1)
+					want = append(want, l.Sequence)
 				}
 
 				for from := range found.Last + 1 {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard"
 	"tandem/shard/space"
 	"tandem/shard/views"
@@ -49,15 +50,15 @@ func walScript(root string) error {
 	if db, err = AddFamilies(db, nil); err != nil {
 		return err
 	}
-	l, err := BeginLog(db, wal.Recovery{}, 1, nil)
+	l, err := BeginLog(db, format.Recovery{}, 1, nil)
 	if err != nil {
 		return err
 	}
 
 	for n := uint64(1); n <= scriptBatches; n++ {
 		size := [...]int64{1, 4, 8, 1, 4, 1}[n-1] * space.MinSegmentBytes
-		if l, err = NextSegment(WithSegmentBytes(l, size), 1); err != nil || StateOf(l).Bytes != size {
-			return errors.Join(fmt.Errorf("got %+v, want a segment of %d bytes", StateOf(l), size), err)
+		if l, err = wal.NextSegment(wal.WithSegmentBytes(l, size), 1); err != nil || wal.StateOf(l).Bytes != size {
+			return errors.Join(fmt.Errorf("got %+v, want a segment of %d bytes", wal.StateOf(l), size), err)
 		}
 		part := RaftPart(RaftFamilyID(db), []views.SavedEntry{{Key: "h", Value: []byte{byte(n)}}}, nil)
 		if l, err = Commit(db, l, part); err != nil {
@@ -67,18 +68,18 @@ func walScript(root string) error {
 
 		switch n {
 		case 1:
-			path, _ := NeedsSpare(dir)
-			err = KeepSpare(dir, CreateZeroFile(path, 4*space.MinSegmentBytes))
+			path, _ := wal.NeedsSpare(dir)
+			err = wal.KeepSpare(dir, wal.CreateZeroFile(path, 4*space.MinSegmentBytes))
 		case 3:
-			err = errors.Join(Flush(db, true), SaveFlush(l, n))
-			l = AdoptSavedFlush(l, n)
+			err = errors.Join(Flush(db, true), wal.SaveFlush(l, n))
+			l = wal.AdoptSavedFlush(l, n)
 		case 4:
-			err = errors.Join(PruneSegment(SegmentPath(dir, 1), false), PruneSegment(SegmentPath(dir, 2), true))
+			err = errors.Join(wal.PruneSegment(wal.SegmentPath(dir, 1), false), wal.PruneSegment(wal.SegmentPath(dir, 2), true))
 		case 5:
-			err = PruneSegment(SegmentPath(dir, 3), true)
+			err = wal.PruneSegment(wal.SegmentPath(dir, 3), true)
 		case 6:
-			path, _ := NeedsSpare(dir)
-			err = errors.Join(KeepSpare(dir, CreateZeroFile(path, size)), DropSpare(dir))
+			path, _ := wal.NeedsSpare(dir)
+			err = errors.Join(wal.KeepSpare(dir, wal.CreateZeroFile(path, size)), wal.DropSpare(dir))
 		}
 		if err != nil {
 			return err
@@ -91,10 +92,10 @@ func walScript(root string) error {
 // release's recovery tolerates a reused file that has a later segment's header under its old name, but a node that is
 // downgraded to an earlier release does not.
 func checkSegments(dir string) error {
-	numbers, _, err := listSegments(dir)
+	numbers, _, err := wal.ListSegments(dir)
 	for i, number := range numbers {
-		segment, bad := readFile(SegmentPath(dir, number))
-		if h, _ := wal.ReadHeader(segment); h.Segment != number || number != numbers[0]+uint64(i) {
+		segment, bad := os.ReadFile(wal.SegmentPath(dir, number))
+		if h, _ := format.ReadHeader(segment); h.Segment != number || number != numbers[0]+uint64(i) {
 			return fmt.Errorf("of the segments %v, %d has the header of %d", numbers, number, h.Segment)
 		}
 		err = errors.Join(err, bad)
@@ -147,7 +148,7 @@ func TestPowerLossKeepsTheWALWithoutUnsyncedNames(t *testing.T) {
 }
 
 // asideFiles are the files of the store that asideScript sets aside.
-var asideFiles = []string{"000004.sst", "CURRENT", UnusableName, logDirName}
+var asideFiles = []string{"000004.sst", "CURRENT", UnusableName, wal.DirName}
 
 func asideScript(root string) error {
 	_, err := SetAside(root, time.Unix(0, 0))
@@ -209,10 +210,10 @@ func TestSetAsideNeverMixesTwoStores(t *testing.T) {
 
 // filesScript writes each of the small files beside the store, and prints its name.
 func filesScript(root string) error {
-	if err := WriteSyncNote(root, SyncNote{Sequence: 1}, 0); err != nil {
+	if err := wal.WriteSyncNote(root, wal.SyncNote{Sequence: 1}, 0); err != nil {
 		return err
 	}
-	fmt.Println(syncNoteName)
+	fmt.Println(wal.SyncNoteName)
 
 	if err := WriteMarks(root, map[int]shard.Mark{0: {Reason: "corrupt"}}); err != nil {
 		return err
@@ -243,10 +244,12 @@ func TestPowerLossKeepsTheFilesBesideTheStore(t *testing.T) {
 // provably has every batch in it.
 func TestRecycledHeaderUnderTheOldNameIsNotCorruption(t *testing.T) {
 	t.Parallel()
-	_, l := storeWithSegments(t, 4, 2, func(string, int) {})
+	db, _ := storeWithSegments(t, 4, 2, func(string, int) {})
+	note, err := ForWAL(db).ReadNote()
+	mustSucceed(t, err)
 	header := func(flushed uint64) []byte {
-		return wal.AppendHeader(nil, wal.Header{LogID: l.note.LogID, Segment: 5, Flushed: flushed,
-			Blocks: space.MinSegmentBytes / wal.BlockSize})
+		return format.AppendHeader(nil, format.Header{LogID: note.LogID, Segment: 5, Flushed: flushed,
+			Blocks: space.MinSegmentBytes / format.BlockSize})
 	}
 
 	for _, c := range []struct {
@@ -259,10 +262,10 @@ func TestRecycledHeaderUnderTheOldNameIsNotCorruption(t *testing.T) {
 		{"a segment that is not flushed", 3, header(2), true},
 		{"the open segment", 4, header(2), true},
 		{"a database older than the header", 1, header(3), true},
-		{"a batch of the later segment", 1, wal.AppendBatch(header(2), l.note.LogID, 5, 5, 0, []byte("batch")), true},
+		{"a batch of the later segment", 1, format.AppendBatch(header(2), note.LogID, 5, 5, 0, []byte("batch")), true},
 	} {
-		dir := copyOf(t, l.db.dir)
-		file, err := os.OpenFile(SegmentPath(dir, c.segment), os.O_WRONLY, 0)
+		dir := copyOf(t, db.dir)
+		file, err := os.OpenFile(wal.SegmentPath(dir, c.segment), os.O_WRONLY, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard"
 	"tandem/shard/space"
 	"tandem/shard/walcheck"
@@ -46,14 +47,14 @@ func runWriter(dir string) error {
 	if err == nil {
 		db, err = AddFamilies(db, held)
 	}
-	r := wal.Recovery{}
+	r := format.Recovery{}
 	if err == nil {
 		r, _, err = RecoverLog(db, dir, 0, nil)
 	}
 	if err == nil {
 		err = Replay(db, r)
 	}
-	l := Log{}
+	l := wal.Log{}
 	if err == nil {
 		l, err = BeginLog(db, r, 1, held)
 	}
@@ -62,7 +63,7 @@ func runWriter(dir string) error {
 	lasts := map[uint64]uint64{} // by segment
 	var batch []byte
 	for err == nil {
-		n := writerEntry(l.sequence+1, 0)
+		n := writerEntry(l.Sequence+1, 0)
 		at, _ := shard.ShardOf(testLayout, n.ID)
 		at = held[at%len(held)]
 		if counts[at] == nil {
@@ -71,14 +72,14 @@ func runWriter(dir string) error {
 		lsns[at]++
 		n.LSN = lsns[at]
 		part := EntriesPart(Copy{testLayout, at, FamilyID(db, at), counts[at], nil, nil}, []shard.Entry{n}, lsns[at] == 1, 1)
-		before := StateOf(l)
+		before := wal.StateOf(l)
 		l, batch = EncodeBatch(db, l, []Part{part}, batch)
-		if blocks, needed := NeedsSegment(l, batch); needed {
+		if blocks, needed := wal.NeedsSegment(l, batch); needed {
 			lasts[before.Segment] = before.Sequence
-			l, err = NextSegment(WithSegmentBytes(l, space.MinSegmentBytes<<(before.Segment%5)), blocks)
+			l, err = wal.NextSegment(wal.WithSegmentBytes(l, space.MinSegmentBytes<<(before.Segment%5)), blocks)
 		}
 		if err == nil {
-			l, err = Append(l, batch)
+			l, err = wal.Append(l, batch)
 		}
 		if err == nil {
 			err = WriteBatch(db, batch)
@@ -86,17 +87,17 @@ func runWriter(dir string) error {
 		if err != nil {
 			break
 		}
-		fmt.Println(StateOf(l).Sequence)
+		fmt.Println(wal.StateOf(l).Sequence)
 		if bytes += len(batch); bytes > 1<<20 && begun == 0 {
-			begun, bytes = StateOf(l).Sequence, 0
+			begun, bytes = wal.StateOf(l).Sequence, 0
 			err = Flush(db, false)
 		}
 		if begun > 0 && Flushed(db) {
-			err = errors.Join(err, SaveFlush(l, begun))
-			l, begun = AdoptSavedFlush(l, begun), 0
+			err = errors.Join(err, wal.SaveFlush(l, begun))
+			l, begun = wal.AdoptSavedFlush(l, begun), 0
 		}
-		if after := StateOf(l); after.Segment > oldest && lasts[oldest] <= after.Flushed {
-			err = errors.Join(err, PruneSegment(SegmentPath(dir, oldest), oldest%2 == 0))
+		if after := wal.StateOf(l); after.Segment > oldest && lasts[oldest] <= after.Flushed {
+			err = errors.Join(err, wal.PruneSegment(wal.SegmentPath(dir, oldest), oldest%2 == 0))
 			oldest++
 		}
 	}
@@ -119,7 +120,7 @@ func TestMain(m *testing.M) {
 	if dir := os.Getenv(readerDirVar); dir != "" {
 		users, r, err := readStore(dir)
 		l := readResult{Users: users, Last: r.Last, Torn: slices.ContainsFunc(r.Pieces,
-			func(p wal.Piece) bool { return p.Kind != wal.Whole })}
+			func(p format.Piece) bool { return p.Kind != format.Whole })}
 		if err != nil {
 			l.Error = err.Error()
 		}
@@ -174,7 +175,7 @@ func awaitStop(t *testing.T, pid int) {
 
 // readStore opens a store as a starting node does, and returns the sequence number stored in each user. Corruption of
 // the WAL is an error.
-func readStore(dir string) (users map[string]uint64, r wal.Recovery, err error) {
+func readStore(dir string) (users map[string]uint64, r format.Recovery, err error) {
 	held := heldBy(testLayout, 0)
 	db, err := openForTest(Options{Data: dir, Shards: testLayout.Shards, CacheMB: 1})
 	if err != nil {

@@ -5,121 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
 
 	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard/walcheck"
 )
 
-// logNoteKey is the local key that stores a wal.Note, the database's record of its WAL. Each field of the note takes 8
-// bytes.
-const logNoteKey = "log"
-
-// readLogNote returns the value of logNoteKey, or the zero value if the database never had a WAL.
-func readLogNote(db DB) (wal.Note, error) {
-	value, err := GetLocal(db, logNoteKey)
-	if err != nil || value == nil {
-		return wal.Note{}, err
-	}
-	if len(value) != 32 {
-		return wal.Note{}, fmt.Errorf("%w: its record of the WAL's position is corrupt: it has %d bytes, expected "+
-			"32", ErrDataDir, len(value))
-	}
-
-	return wal.Note{
-		LogID:   binary.BigEndian.Uint64(value),
-		Flushed: binary.BigEndian.Uint64(value[8:]),
-		Void:    binary.BigEndian.Uint64(value[16:]),
-		Begun:   binary.BigEndian.Uint64(value[24:]),
-	}, nil
-}
-
-// encodeLogNote returns the value of logNoteKey.
-func encodeLogNote(note wal.Note) []byte {
-	value := binary.BigEndian.AppendUint64(nil, note.LogID)
-	value = binary.BigEndian.AppendUint64(value, note.Flushed)
-	value = binary.BigEndian.AppendUint64(value, note.Void)
-
-	return binary.BigEndian.AppendUint64(value, note.Begun)
-}
-
-// listSegments returns the numbers of a data directory's WAL segments in ascending order, and the names of any
-// unexpected entries in the WAL's directory.
-func listSegments(dir string) (numbers []uint64, unexpected []string, err error) {
-	entries, err := os.ReadDir(filepath.Join(dir, logDirName))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, err
-	}
-
-	for _, entry := range entries {
-		name := entry.Name()
-		number, err := strconv.ParseUint(strings.TrimSuffix(name, segmentSuffix), 10, 64)
-
-		switch {
-		case err == nil && fmt.Sprintf(segmentFormat, number) == name:
-			numbers = append(numbers, number)
-		case !slices.Contains(scratchNames[:], name) || !entry.Type().IsRegular():
-			unexpected = append(unexpected, name)
-		}
-	}
-	slices.Sort(numbers)
-
-	return numbers, unexpected, nil
-}
-
-// UnexpectedFiles returns the paths of the entries in the WAL's directory that are not part of the WAL.
-func UnexpectedFiles(dir string) ([]string, error) {
-	_, names, err := listSegments(dir)
-
-	var paths []string
-	for _, name := range names {
-		paths = append(paths, filepath.Join(dir, logDirName, name))
-	}
-
-	return paths, err
-}
-
-// RecoverLog reads the WAL in a data directory and checks that it matches db. It writes nothing.
-//
-// If fold is not nil, it is called for every intact batch in order, including those that RocksDB already has. Each call
-// gets the result of the previous one, starting with acc, and the last result is returned.
-func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Recovery, T, error) {
-	note, err := readLogNote(db)
+// RecoverLog reads the WAL in a data directory and checks that it matches db. It writes nothing. acc and fold are
+// those of wal.Recover, which passes every intact batch to fold.
+func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (format.Recovery, T, error) {
+	note, err := ForWAL(db).ReadNote()
 	if err != nil {
-		return wal.Recovery{}, acc, err
+		return format.Recovery{}, acc, err
 	}
-	recovery := wal.Begin(note)
-
-	numbers, _, err := listSegments(dir)
+	recovery, acc, err := wal.Recover(dir, note, acc, fold)
 	if err != nil {
 		return recovery, acc, err
 	}
 
-	for _, number := range numbers {
-		data, err := readFile(SegmentPath(dir, number))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return recovery, acc, err
-		}
-
-		segment := wal.Read(note.LogID, number, data)
-		if err != nil {
-			segment.Odd = "is a broken symbolic link"
-		}
-		recovery = wal.Add(recovery, segment)
-
-		for _, piece := range segment.Pieces {
-			if fold != nil && piece.Kind == wal.Whole {
-				acc = fold(acc, piece.Batch)
-			}
-		}
-	}
-
-	// Collect what wal.End needs to compare the WAL with the database. The WAL must reach the database's last applied
-	// batch, and may refer only to column families that the database has or once had.
+	// Collect what format.End needs to compare the WAL with the database. The WAL must reach the database's last
+	// applied batch, and may refer only to column families that the database has or once had.
 	newestFamily, err := highestDropped(db)
 	if err != nil {
 		return recovery, acc, err
@@ -127,13 +32,13 @@ func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Re
 	newestFamily = max(newestFamily, highestID(db))
 	applied, err := Applied(db)
 
-	var tables wal.Tables
+	var tables format.Tables
 	for _, sequence := range applied {
 		tables.Last = max(tables.Last, sequence)
 	}
 
 	for _, piece := range recovery.Pieces {
-		if piece.Kind != wal.Whole {
+		if piece.Kind != format.Whole {
 			continue
 		}
 
@@ -146,23 +51,40 @@ func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (wal.Re
 		err = errors.Join(err, batchErr)
 	}
 
-	return wal.End(recovery, tables), acc, err
+	return format.End(recovery, tables), acc, err
+}
+
+// VerifyWAL compares the WAL that was recovered from a data directory with the sync note. It reports how the WAL ends,
+// and which of the given shards have lost writes.
+func VerifyWAL(dir string, found format.Recovery, shards []int) (walcheck.Verdict, error) {
+	note, err := wal.ReadSyncNote(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return walcheck.Verdict{}, err
+	}
+	if note.Sequence <= found.Note.Flushed { // ignore the note: its batch is flushed, and may have been pruned
+		note.Head = walcheck.BatchHead{}
+	}
+
+	boot := wal.BootID()
+	known := walcheck.Known{Synced: note.Head, SameBoot: note.Boot == boot && boot != 0, Broken: found.Damage != ""}
+
+	return walcheck.Judge(LogPieces(found.Pieces), shards, known), nil
 }
 
 // LogPieces converts the batches and defects found in the WAL into the input of walcheck.Judge. That function needs
 // only the kind of each piece, and the walcheck.BatchHead of each intact batch. A batch without a valid head counts as
 // corrupt.
-func LogPieces(found []wal.Piece) []walcheck.Piece {
+func LogPieces(found []format.Piece) []walcheck.Piece {
 	pieces := make([]walcheck.Piece, len(found))
 	for i, piece := range found {
 		switch piece.Kind {
-		case wal.Begun:
+		case format.Begun:
 			pieces[i].Kind = walcheck.BegunBatch
-		case wal.Bad:
+		case format.Bad:
 			pieces[i].Kind = walcheck.BadPlace
-		case wal.Cut:
+		case format.Cut:
 			pieces[i].Kind = walcheck.CutPlace
-		case wal.Whole:
+		case format.Whole:
 			pieces[i].Kind = walcheck.BadPlace
 			if len(piece.Batch) <= batchPrefixSize {
 				continue
@@ -212,14 +134,14 @@ func Applied(db DB) (map[uint32]uint64, error) {
 
 // Replay applies the recovered batches that RocksDB is missing. Each column family resumes after its own last applied
 // batch. Replay flushes before it returns, because the next step, BeginLog, makes the recovered segments obsolete.
-func Replay(db DB, r wal.Recovery) error {
+func Replay(db DB, r format.Recovery) error {
 	applied, err := Applied(db)
 	if err != nil {
 		return err
 	}
 
 	for _, piece := range r.Pieces {
-		if piece.Kind != wal.Whole {
+		if piece.Kind != format.Whole {
 			continue
 		}
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard"
 	"tandem/shard/space"
 	"tandem/shard/views"
@@ -26,11 +27,11 @@ func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts m
 	if err == nil {
 		db, err = AddFamilies(db, held)
 	}
-	l, bad := BeginLog(db, wal.Recovery{}, 1, held)
+	l, bad := BeginLog(db, format.Recovery{}, 1, held)
 	if err = errors.Join(err, bad); err != nil {
 		t.Fatal(err)
 	}
-	l = WithSegmentBytes(l, space.MaxSegmentBytes)
+	l = wal.WithSegmentBytes(l, space.MaxSegmentBytes)
 	rng := rand.New(rand.NewPCG(1, 2))
 	lsns, counts := map[int]uint64{}, map[int]*Buckets{}
 	parts = map[uint64][]int{}
@@ -58,26 +59,33 @@ func loggedBatches(t *testing.T, batches int) (path string, file []byte, parts m
 		if l, err = Commit(db, l, group...); err != nil {
 			t.Fatal(err)
 		}
-		ends = append(ends, l.next)
 	}
-	numbers, _, err := listSegments(c.Data)
+	numbers, _, err := wal.ListSegments(c.Data)
 	if err == nil && len(numbers) != 1 {
 		err = fmt.Errorf("expected one segment, found %v", numbers)
 	}
-	path = SegmentPath(c.Data, 1)
+	path = wal.SegmentPath(c.Data, 1)
 	if err == nil {
-		file, err = readFile(path)
+		file, err = os.ReadFile(path)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	return path, file, parts, ends
+	return path, file, parts, batchEnds(file)
+}
+
+// batchEnds returns the block after each batch of an intact segment.
+func batchEnds(file []byte) (ends []int) {
+	for _, p := range recovered(file).Pieces {
+		ends = append(ends, p.Block+format.BlocksOf(len(p.Batch)))
+	}
+	return ends
 }
 
 // recovered recovers a WAL that consists of one segment.
-func recovered(file []byte) wal.Recovery {
-	h, _ := wal.ReadHeader(file)
-	return wal.End(wal.Add(wal.Begin(wal.Note{LogID: h.LogID}), wal.Read(h.LogID, 1, file)), wal.Tables{})
+func recovered(file []byte) format.Recovery {
+	h, _ := format.ReadHeader(file)
+	return format.End(format.Add(format.Begin(format.Note{LogID: h.LogID}), format.Read(h.LogID, 1, file)), format.Tables{})
 }
 
 // judged returns the verdict of walcheck.Judge on such a WAL.
@@ -111,9 +119,9 @@ func TestTornAppendIsNotCorruption(t *testing.T) {
 			begin = ends[n-2]
 		}
 		torn := slices.Clone(file)
-		clear(torn[ends[n-1]*wal.BlockSize:])
+		clear(torn[ends[n-1]*format.BlockSize:])
 		gone := begin + rng.IntN(ends[n-1]-begin)
-		clear(torn[gone*wal.BlockSize : (gone+1)*wal.BlockSize])
+		clear(torn[gone*format.BlockSize : (gone+1)*format.BlockSize])
 		if left := numbersIn(torn); len(left) != n-1 {
 			t.Fatalf("batch %d is torn: got %d intact batches, want all earlier ones", n, len(left))
 		}
@@ -134,9 +142,9 @@ func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
 	t.Parallel()
 	_, file, parts, ends := loggedBatches(t, 60)
 	last := uint64(len(parts))
-	used := ends[len(ends)-1] * wal.BlockSize
+	used := ends[len(ends)-1] * format.BlockSize
 	flips, precise := 0, 0
-	for at := wal.BlockSize; at < used; at += 1 + used/900 {
+	for at := format.BlockSize; at < used; at += 1 + used/900 {
 		bad := slices.Clone(file)
 		bad[at] ^= 1 << (at % 8)
 		left := numbersIn(bad)
@@ -187,14 +195,14 @@ func TestReplayMatchesTheVerdict(t *testing.T) {
 		if err := os.CopyFS(c.Data, os.DirFS(filepath.Dir(filepath.Dir(path)))); err != nil {
 			t.Fatal(err)
 		}
-		at := wal.BlockSize + rng.IntN((ends[len(ends)-1]-1)*wal.BlockSize)
+		at := format.BlockSize + rng.IntN((ends[len(ends)-1]-1)*format.BlockSize)
 		bad[at] ^= 1
-		if err := os.WriteFile(SegmentPath(c.Data, 1), bad, 0o644); err != nil {
+		if err := os.WriteFile(wal.SegmentPath(c.Data, 1), bad, 0o644); err != nil {
 			t.Fatal(err)
 		}
 		v := judged(bad, walcheck.Known{})
 		db, err := Open(c, false, false, false)
-		found := wal.Recovery{}
+		found := format.Recovery{}
 		if err == nil {
 			found, _, err = RecoverLog(db, c.Data, 0, nil)
 		}

@@ -5,8 +5,8 @@ package store
 // #include <stdio.h>
 // #include <sys/vfs.h>
 //
-// /* Like the WAL's I/O (see file), this goes through the C library, so that a preloaded library can simulate a small
-//  * disk. out points to a unix.Statfs_t. */
+// /* Like the WAL's I/O (see package wal), this goes through the C library, so that a preloaded library can simulate
+//  * a small disk. out points to a unix.Statfs_t. */
 // static int stat_fs(_GoString_ dir, void *out) {
 //   char path[PATH_MAX];
 //   snprintf(path, sizeof path, "%.*s", (int)_GoStringLen(dir), _GoStringPtr(dir));
@@ -25,7 +25,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"tandem/node/wal"
 	"tandem/shard"
+	"tandem/shard/space"
 )
 
 // ErrFull reports a disk that has no room for another write.
@@ -118,6 +120,24 @@ func CheckCompactionSpace(db DB, need uint64) error {
 	}
 
 	return nil
+}
+
+// YieldWAL deletes optional WAL (space.YieldLog) from a store that is not open, if its disk is short of room. It
+// returns the bytes of the deleted segments. Opening a store needs free space, so a node could otherwise never start on
+// a disk that its own WAL has filled.
+func YieldWAL(dir string) (int64, error) {
+	room := space.Room(DiskSpace(DB{dir: dir}))
+	if room >= 0 {
+		return 0, nil
+	}
+	if _, err := CheckFormat(dir); err != nil {
+		return 0, err
+	}
+
+	// Copies that were set aside yield first. The running node reports those that cannot be removed.
+	_, _, _ = PruneAsideCopies(dir, shard.Ages{}, space.Forever, -room)
+
+	return wal.YieldSegments(dir, -space.Room(DiskSpace(DB{dir: dir})))
 }
 
 const probeName = "probe"

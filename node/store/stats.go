@@ -1,11 +1,9 @@
 package store
 
 import (
-	"os"
-	"path/filepath"
-	"slices"
-
 	"github.com/linxGnu/grocksdb"
+
+	"tandem/node/wal"
 )
 
 // Level has the number and total size of the table files on one level of RocksDB.
@@ -24,8 +22,7 @@ type Figures struct {
 
 	DiskFree, DiskSize uint64 // free and total space of the data directory's file system
 
-	LogBytes, LogSegments int64
-	LogSpare              int64 // size of the WAL files that are waiting to be reused
+	WAL wal.Usage
 }
 
 // ReadStats collects the current statistics. Those that are unavailable are 0.
@@ -52,19 +49,7 @@ func ReadStats(db DB) Figures {
 	}
 
 	f.DiskFree, f.DiskSize = DiskSpace(db)
-
-	entries, _ := os.ReadDir(filepath.Join(db.dir, logDirName))
-	for _, entry := range entries {
-		info, err := entry.Info()
-		switch {
-		case err != nil: // the file was pruned since the directory was read
-		case slices.Contains(scratchNames[:], entry.Name()):
-			f.LogSpare += info.Size()
-		default:
-			f.LogSegments++
-			f.LogBytes += info.Size()
-		}
-	}
+	f.WAL = wal.UsageOf(db.dir)
 
 	return f
 }

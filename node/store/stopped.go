@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard"
 	"tandem/shard/walcheck"
 )
@@ -29,7 +29,7 @@ type Stopped struct {
 	DB       DB
 	Path     string // the directory of DB: the store's own, or that of its copy
 	Identity Identity
-	Recovery wal.Recovery // for BeginLog
+	Recovery format.Recovery // for BeginLog
 
 	Marks      map[int]shard.Mark // the corruption marks, before ReconcileMarks
 	Unreadable map[int]string     // the result of UnreadableShards; do not scan these shards

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"tandem/node/internal/durable"
 )
 
 // recoveryName is the file that marks a data directory while "node recover" is changing it.
@@ -144,7 +146,7 @@ func moveStore(from, to string) error {
 		}
 	}
 
-	return errors.Join(SyncDir(to), SyncDir(from))
+	return errors.Join(durable.SyncDir(to), durable.SyncDir(from))
 }
 
 // EndRecovery lets nodes start in a data directory again, even if its store was marked as stale or left out. It also
@@ -162,7 +164,7 @@ func EndRecovery(dir string) error {
 			}
 		}
 	}
-	if err := SyncDir(dir); err != nil {
+	if err := durable.SyncDir(dir); err != nil {
 		return err
 	}
 
@@ -170,5 +172,5 @@ func EndRecovery(dir string) error {
 		return err
 	}
 
-	return SyncDir(dir)
+	return durable.SyncDir(dir)
 }

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard/pipeline"
 	"tandem/shard/walcheck"
 )
@@ -33,7 +33,7 @@ type walTail struct {
 
 func (t *walTail) write(rng *rand.Rand, write tailWrite, ahead int) {
 	write.from = len(t.segment)
-	t.segment = wal.AppendBatch(t.segment, t.logID, tornSegment, write.head.Number, ahead, anyBatch(rng))
+	t.segment = format.AppendBatch(t.segment, t.logID, tornSegment, write.head.Number, ahead, anyBatch(rng))
 	write.to = len(t.segment)
 	t.writes = append(t.writes, write)
 }
@@ -68,10 +68,10 @@ func (w *simWorld) tear(n *simNode) {
 	first := l.number + 1 - uint64(len(log))
 
 	// Every old sector differs from a new one, or a mix of them could be an intact block.
-	old := wal.AppendBatch(nil, n.member, tornSegment-1, 1, 0, bytes.Repeat([]byte{'o'}, 64*wal.BlockSize))
+	old := format.AppendBatch(nil, n.member, tornSegment-1, 1, 0, bytes.Repeat([]byte{'o'}, 64*format.BlockSize))
 
-	header := wal.Header{LogID: n.member, Segment: tornSegment, Flushed: first - 1, Blocks: len(old) / wal.BlockSize}
-	t := &walTail{logID: n.member, segment: wal.AppendHeader(nil, header), stored: len(log)}
+	header := format.Header{LogID: n.member, Segment: tornSegment, Flushed: first - 1, Blocks: len(old) / format.BlockSize}
+	t := &walTail{logID: n.member, segment: format.AppendHeader(nil, header), stored: len(log)}
 	start := max(1, l.synced.Start)
 	for _, b := range log {
 		t.write(rng, tailWrite{head: b.head, finished: true}, 0)
@@ -80,16 +80,16 @@ func (w *simWorld) tear(n *simNode) {
 	t.overlap(rng, walcheck.BatchHead{Start: start, Number: l.number})
 
 	for _, write := range t.writes {
-		missing := write.from + rng.IntN((write.to-write.from)/wal.BlockSize)*wal.BlockSize
+		missing := write.from + rng.IntN((write.to-write.from)/format.BlockSize)*format.BlockSize
 		garbled := n.lost == n.process && rng.IntN(3) == 0
-		for at := write.from; at < write.to && !write.finished; at += wal.BlockSize {
+		for at := write.from; at < write.to && !write.finished; at += format.BlockSize {
 			switch {
 			case at == missing && garbled: // a mix of old and new sectors
-				for _, s := range rng.Perm(wal.BlockSize / sector)[:1+rng.IntN(7)] {
+				for _, s := range rng.Perm(format.BlockSize / sector)[:1+rng.IntN(7)] {
 					copy(t.segment[at+s*sector:][:sector], old[at+s*sector:])
 				}
 			case at == missing || rng.IntN(2) == 0:
-				copy(t.segment[at:at+wal.BlockSize], old[at:])
+				copy(t.segment[at:at+format.BlockSize], old[at:])
 			}
 		}
 	}
@@ -104,15 +104,15 @@ func (w *simWorld) tear(n *simNode) {
 // recoverTail returns the indexes of the writes that recovery replays, and that of the last of which it sees a block.
 func (w *simWorld) recoverTail(n *simNode, t *walTail) (replayed []int, last int, verdict walcheck.Verdict) {
 	first := t.writes[0].head.Number
-	note := wal.Note{LogID: t.logID, Flushed: first - 1, Void: tornSegment - 1, Begun: tornSegment}
-	found := wal.End(wal.Add(wal.Begin(note), wal.Read(t.logID, tornSegment, t.segment)), wal.Tables{})
+	note := format.Note{LogID: t.logID, Flushed: first - 1, Void: tornSegment - 1, Begun: tornSegment}
+	found := format.End(format.Add(format.Begin(note), format.Read(t.logID, tornSegment, t.segment)), format.Tables{})
 
-	kinds := map[wal.PieceKind]walcheck.PieceKind{wal.Whole: walcheck.WholeBatch, wal.Begun: walcheck.BegunBatch,
-		wal.Bad: walcheck.BadPlace, wal.Cut: walcheck.CutPlace}
+	kinds := map[format.PieceKind]walcheck.PieceKind{format.Whole: walcheck.WholeBatch, format.Begun: walcheck.BegunBatch,
+		format.Bad: walcheck.BadPlace, format.Cut: walcheck.CutPlace}
 	var pieces []walcheck.Piece
 	for _, p := range found.Pieces {
 		piece := walcheck.Piece{Kind: kinds[p.Kind]}
-		if p.Kind == wal.Whole {
+		if p.Kind == format.Whole {
 			i := int(p.Sequence - first)
 			if i >= len(t.writes) || !t.writes[i].finished {
 				w.fail("node %d: WAL recovery returned batch %d, which was never completely written", n.number, p.Sequence)
@@ -149,7 +149,7 @@ func (w *simWorld) checkEnd(n *simNode, t *walTail) {
 // checkDamagedEnd also flips a bit in an acknowledged batch, or erases a block of it. A flipped bit must at least
 // raise a doubt. Unless the verdict is corruption, only the final batch may vanish, or batches that another node has too.
 func (w *simWorld) checkDamagedEnd(n *simNode, t *walTail, damaged int, erase bool) {
-	block := t.segment[t.writes[damaged].from:][:wal.BlockSize]
+	block := t.segment[t.writes[damaged].from:][:format.BlockSize]
 	block[0] ^= 1
 	if erase {
 		clear(block)

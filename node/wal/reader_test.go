@@ -1,4 +1,4 @@
-package store
+package wal
 
 import (
 	"encoding/binary"
@@ -9,14 +9,13 @@ import (
 	"syscall"
 	"testing"
 
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard/space"
-	"tandem/shard/views"
 )
 
-// readAll reads a store's WAL to its end, and returns the sequence number of the last batch.
-func readAll(db DB) (last uint64, err error) {
-	r, err := OpenLog(db, 0)
+// readAll reads a WAL to its end, and returns the sequence number of the last batch.
+func readAll(db Database) (last uint64, err error) {
+	r, err := OpenReader(db, 0)
 	for err == nil {
 		var batch []byte
 		if r, batch, err = NextBatch(r); batch == nil {
@@ -24,7 +23,7 @@ func readAll(db DB) (last uint64, err error) {
 		}
 		last = binary.LittleEndian.Uint64(batch)
 	}
-	CloseLog(r)
+	CloseReader(r)
 	return last, err
 }
 
@@ -32,82 +31,67 @@ func readAll(db DB) (last uint64, err error) {
 // that is unreadable is corruption.
 func TestReadingContinuesAfterATornAppend(t *testing.T) {
 	t.Parallel()
-	c, held := Options{Data: t.TempDir(), Shards: testLayout.Shards, CacheMB: 1}, heldBy(testLayout, 0)
-	db, err := openForTest(c)
-	if err == nil {
-		db, err = AddFamilies(db, held)
+	db := newDatabase(t)
+	l, err := Begin(db, format.Recovery{}, 1, nil)
+	if err != nil {
+		t.Fatal(err)
 	}
-	store := func(l Log, size int) Log {
-		saved := []views.SavedEntry{{Key: "h", Value: make([]byte, size)}}
-		l, commitErr := Commit(db, l, RaftPart(RaftFamilyID(db), saved, nil))
-		err = errors.Join(err, commitErr)
-		return l
-	}
-	l, bad := BeginLog(db, wal.Recovery{}, 1, held)
-	err = errors.Join(err, bad)
-	l = store(l, 100)
+	l = appendBatch(t, l, 100)
 	end := l.next
-	store(store(l, 9000), 100)
-	path := SegmentPath(c.Data, 1)
-	text, bad := os.ReadFile(path)
-	if err = errors.Join(err, bad); err != nil {
+	appendBatch(t, appendBatch(t, l, 9000), 100)
+	path := SegmentPath(db.Dir, 1)
+	text, err := os.ReadFile(path)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if last, err := readAll(db); err != nil || last != 3 {
 		t.Fatalf("intact WAL: got last batch %d, error %v; want 3", last, err)
 	}
-	text[(end+1)*wal.BlockSize+100] ^= 1 // in the second block of the second batch
+	text[(end+1)*format.BlockSize+100] ^= 1 // in the second block of the second batch
 	if err = os.WriteFile(path, text, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if last, err := readAll(db); !errors.Is(err, ErrLogCorrupt) || last != 1 {
-		t.Errorf("unreadable batch before an intact one: got last batch %d, error %v; want 1 and ErrLogCorrupt", last, err)
+	if last, err := readAll(db); !errors.Is(err, ErrCorrupt) || last != 1 {
+		t.Errorf("unreadable batch before an intact one: got last batch %d, error %v; want 1 and ErrCorrupt", last, err)
 	}
-	clear(text[(end+1)*wal.BlockSize:]) // the second batch was the last, and is torn
+	clear(text[(end+1)*format.BlockSize:]) // the second batch was the last, and is torn
 	if err = os.WriteFile(path, text, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	found, _, err := RecoverLog(db, c.Data, 0, nil)
-	next, bad := BeginLog(db, found, 2, held)
+	found, err := recoverLog(db)
+	next, bad := Begin(db, found, 2, nil)
 	if err = errors.Join(err, bad); err != nil {
 		t.Fatal(err)
 	}
-	store(next, 100)
+	appendBatch(t, next, 100)
 	if last, bad := readAll(db); bad != nil || err != nil || last != found.Last+1 {
 		t.Errorf("after a torn append: got last batch %d, want %d; error %v", last, found.Last+1, errors.Join(bad, err))
 	}
 }
 
-// logOfBatches returns a store whose WAL has the given number of batches, of one to five blocks each.
-func logOfBatches(t *testing.T, batches int) DB {
+// logOfBatches returns a database whose WAL has the given number of batches, of one to five blocks each.
+func logOfBatches(t *testing.T, batches int) Database {
 	t.Helper()
-	db, err := openForTest(Options{Data: t.TempDir(), Shards: 1, CacheMB: 1})
-	if err == nil {
-		db, err = AddFamilies(db, nil)
-	}
+	db := newDatabase(t)
+	l, err := Begin(db, format.Recovery{}, 1, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := BeginLog(db, wal.Recovery{}, 1, nil)
-	for n := 0; n < batches && err == nil; n++ {
-		saved := []views.SavedEntry{{Key: "h", Value: make([]byte, n%5*wal.BlockSize)}}
-		l, err = Commit(db, l, RaftPart(RaftFamilyID(db), saved, nil))
-	}
-	if err != nil {
-		t.Fatal(err)
+	for n := range batches {
+		l = appendBatch(t, l, 100+n%5*format.BlockSize)
 	}
 	return db
 }
 
 // firstFrom opens the WAL at a sequence number, and returns that of the first batch read, or 0 if there is none.
-func firstFrom(t *testing.T, db DB, from uint64) uint64 {
+func firstFrom(t *testing.T, db Database, from uint64) uint64 {
 	t.Helper()
-	r, err := OpenLog(db, from)
+	r, err := OpenReader(db, from)
 	batch := []byte(nil)
 	if err == nil {
 		r, batch, err = NextBatch(r)
 	}
-	if CloseLog(r); err != nil {
+	if CloseReader(r); err != nil {
 		t.Fatalf("reading from batch %d: %v", from, err)
 	}
 	if batch == nil {
@@ -137,18 +121,18 @@ func TestABatchIsFoundWithoutReadingItsSegment(t *testing.T) {
 }
 
 // Whichever block is corrupt, only its batch is skipped.
-func TestOpenLogSkipsOnlyTheCorruptBatch(t *testing.T) {
+func TestOpenReaderSkipsOnlyTheCorruptBatch(t *testing.T) {
 	t.Parallel()
 	const batches = 7
 	db := logOfBatches(t, batches)
-	path := SegmentPath(db.dir, 1)
+	path := SegmentPath(db.Dir, 1)
 	segment, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	header, _ := wal.ReadHeader(segment)
-	for at := wal.BlockSize; ; at += wal.BlockSize {
-		corrupt := wal.SequenceOf(segment[at:], header.LogID, 1)
+	header, _ := format.ReadHeader(segment)
+	for at := format.BlockSize; ; at += format.BlockSize {
+		corrupt := format.SequenceOf(segment[at:], header.LogID, 1)
 		if corrupt == 0 {
 			return
 		}
@@ -169,14 +153,14 @@ func TestOpenLogSkipsOnlyTheCorruptBatch(t *testing.T) {
 	}
 }
 
-func TestFailedOpenLogLeaksNoFile(t *testing.T) {
+func TestFailedOpenReaderLeaksNoFile(t *testing.T) {
 	db := logOfBatches(t, 1)
-	unreadable := SegmentPath(db.dir, 4) // a directory, which the search reaches after two empty segments
-	if err := errors.Join(os.WriteFile(SegmentPath(db.dir, 2), nil, 0o644),
-		os.WriteFile(SegmentPath(db.dir, 3), nil, 0o644), os.Mkdir(unreadable, 0o755)); err != nil {
+	unreadable := SegmentPath(db.Dir, 4) // a directory, which the search reaches after two empty segments
+	if err := errors.Join(os.WriteFile(SegmentPath(db.Dir, 2), nil, 0o644),
+		os.WriteFile(SegmentPath(db.Dir, 3), nil, 0o644), os.Mkdir(unreadable, 0o755)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := OpenLog(db, 2); !errors.Is(err, syscall.EISDIR) {
+	if _, err := OpenReader(db, 2); !errors.Is(err, syscall.EISDIR) {
 		t.Fatalf("got %v, want EISDIR", err)
 	}
 	open, _ := filepath.Glob("/proc/self/fd/*")

@@ -1,26 +1,27 @@
-package store
+package wal
 
 import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
-	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/sys/unix"
 
-	"tandem/node/wal"
+	"tandem/node/internal/durable"
 	"tandem/shard/walcheck"
 )
 
 // The file that stores the SyncNote has two slots that are written alternately, so one stays intact if a write is torn.
 const (
-	syncNoteName     = "synced-to"
+	SyncNoteName     = "synced-to"
 	syncNoteSlotSize = 512
 	syncNoteSize     = 4*8 + 4 // start number, batch number, sequence number and boot id, then their CRC32C
 )
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // SyncNote records the last batch known to be synced to the WAL, so that recovery can tell the loss of a synced batch
 // from an append that a crash interrupted. The note is obsolete once a segment header shows that RocksDB has flushed
@@ -35,9 +36,9 @@ type SyncNote struct {
 
 // LastSynced returns the sync note for the last batch of l. Do not use the note if the last append to l failed.
 func LastSynced(l Log, boot uint64) SyncNote {
-	head := walcheck.BatchHead{Start: l.start, Number: l.batches}
+	head := walcheck.BatchHead{Start: l.Tally.Start, Number: l.Tally.Batches}
 
-	return SyncNote{Head: head, Sequence: l.sequence, Boot: boot}
+	return SyncNote{Head: head, Sequence: l.Sequence, Boot: boot}
 }
 
 // BootID returns a number that changes whenever the machine reboots, or 0 if it is unavailable.
@@ -85,14 +86,14 @@ func newestSyncNote(data []byte) SyncNote {
 
 // ReadSyncNote returns the newest intact sync note of a data directory.
 func ReadSyncNote(dir string) (SyncNote, error) {
-	data, err := os.ReadFile(filepath.Join(dir, syncNoteName))
+	data, err := os.ReadFile(filepath.Join(dir, SyncNoteName))
 
 	return newestSyncNote(data), err
 }
 
 // WriteSyncNote durably writes a note to slot 0 or 1. The caller must alternate between them.
 func WriteSyncNote(dir string, note SyncNote, slot int64) error {
-	path := filepath.Join(dir, syncNoteName)
+	path := filepath.Join(dir, SyncNoteName)
 	_, err := os.Lstat(path)
 	existed := err == nil
 
@@ -110,22 +111,5 @@ func WriteSyncNote(dir string, note SyncNote, slot int64) error {
 		return nil
 	}
 
-	return SyncDir(dir)
-}
-
-// VerifyWAL compares the WAL that was recovered from a data directory with the sync note. It reports how the WAL ends,
-// and which of the given shards have lost writes.
-func VerifyWAL(dir string, found wal.Recovery, shards []int) (walcheck.Verdict, error) {
-	note, err := ReadSyncNote(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return walcheck.Verdict{}, err
-	}
-	if note.Sequence <= found.Note.Flushed { // ignore the note: its batch is flushed, and may have been pruned
-		note.Head = walcheck.BatchHead{}
-	}
-
-	boot := BootID()
-	known := walcheck.Known{Synced: note.Head, SameBoot: note.Boot == boot && boot != 0, Broken: found.Damage != ""}
-
-	return walcheck.Judge(LogPieces(found.Pieces), shards, known), nil
+	return durable.SyncDir(dir)
 }

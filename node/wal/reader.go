@@ -1,4 +1,4 @@
-package store
+package wal
 
 import (
 	"cmp"
@@ -8,19 +8,19 @@ import (
 	"os"
 	"sort"
 
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard/space"
 )
 
 // windowBytes is how much of a segment is read at a time.
-const windowBytes = 64 * wal.BlockSize
+const windowBytes = 64 * format.BlockSize
 
-// ErrLogCorrupt reports an unreadable part of the WAL that is known to have been durable, so no crash explains it.
-var ErrLogCorrupt = errors.New("the WAL is damaged")
+// ErrCorrupt reports an unreadable part of the WAL that is known to have been durable, so no crash explains it.
+var ErrCorrupt = errors.New("the WAL is damaged")
 
-// LogReader is a read position in the WAL. The WAL may be appended to and pruned while it is read. A reader must be
-// closed with CloseLog.
-type LogReader struct {
+// Reader is a read position in the WAL. The WAL may be appended to and pruned while it is read. A reader must be
+// closed with CloseReader.
+type Reader struct {
 	dir    string
 	logID  uint64
 	number uint64 // number of the open segment; if none is open, of the segment to open next
@@ -32,24 +32,24 @@ type LogReader struct {
 	last   uint64 // sequence number of the last batch read or skipped
 }
 
-// OpenLog opens the WAL for reading at the first intact, unpruned batch whose sequence number is at least from. If
-// there is none, the reader is at the end of the log. BeginLog must have been called.
-func OpenLog(db DB, from uint64) (LogReader, error) {
-	r := LogReader{dir: db.dir, number: 1}
-	fail := func(err error) (LogReader, error) {
+// OpenReader opens the WAL for reading at the first intact, unpruned batch whose sequence number is at least from. If
+// there is none, the reader is at the end of the log. Begin must have been called.
+func OpenReader(db Database, from uint64) (Reader, error) {
+	r := Reader{dir: db.Dir, number: 1}
+	fail := func(err error) (Reader, error) {
 		if r.open {
 			closeFile(r.file)
 		}
-		return LogReader{}, fmt.Errorf("%w: opening the WAL at batch %d: %w", ErrStore, from, err)
+		return Reader{}, fmt.Errorf("%w: opening the WAL at batch %d: %w", ErrIO, from, err)
 	}
 
-	numbers, _, err := listSegments(db.dir)
+	numbers, _, err := ListSegments(db.Dir)
 	if err != nil {
 		return fail(err)
 	}
 
 	// The log's id comes from the database, so a segment with a corrupt header can still be read.
-	note, err := readLogNote(db)
+	note, err := db.ReadNote()
 	if err != nil {
 		return fail(err)
 	}
@@ -57,9 +57,9 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 
 	// Find the last segment whose first batch is not after from. If a segment's first batch cannot be read, the search
 	// continues among the earlier segments.
-	block := make([]byte, wal.BlockSize)
+	block := make([]byte, format.BlockSize)
 	tooNew := sort.Search(len(numbers), func(i int) bool {
-		f, openErr := openFile(SegmentPath(db.dir, numbers[i]), os.O_RDONLY)
+		f, openErr := openFile(SegmentPath(db.Dir, numbers[i]), os.O_RDONLY)
 		if openErr != nil {
 			if !errors.Is(openErr, fs.ErrNotExist) {
 				err = cmp.Or(err, openErr)
@@ -68,9 +68,9 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 		}
 		defer closeFile(f)
 
-		n, readErr := readAt(f, block, wal.BlockSize)
+		n, readErr := readAt(f, block, format.BlockSize)
 		err = cmp.Or(err, readErr)
-		first := wal.SequenceOf(block[:n], r.logID, numbers[i])
+		first := format.SequenceOf(block[:n], r.logID, numbers[i])
 
 		return first == 0 || first > from
 	})
@@ -85,7 +85,7 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 		r.number = number
 		r.next = 1
 
-		path := SegmentPath(db.dir, number)
+		path := SegmentPath(db.Dir, number)
 		r.file, err = openFile(path, os.O_RDONLY)
 		r.open = err == nil
 		if errors.Is(err, fs.ErrNotExist) { // the segment was pruned after it was listed
@@ -96,20 +96,20 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 		}
 
 		// Look for the batch by binary search within the segment, which reads about ten blocks.
-		start := 1 + sort.Search(space.MaxSegmentBytes/wal.BlockSize, func(i int) bool {
-			n, readErr := readAt(r.file, block, int64(1+i)*wal.BlockSize)
+		start := 1 + sort.Search(space.MaxSegmentBytes/format.BlockSize, func(i int) bool {
+			n, readErr := readAt(r.file, block, int64(1+i)*format.BlockSize)
 			err = cmp.Or(err, readErr)
-			sequence := wal.SequenceOf(block[:n], r.logID, number)
+			sequence := format.SequenceOf(block[:n], r.logID, number)
 
 			return sequence == 0 || sequence >= from
 		})
-		n, blockErr := readAt(r.file, block, int64(start)*wal.BlockSize)
-		window := make([]byte, wal.First(block[:n], r.logID, number).Want*wal.BlockSize)
-		n, windowErr := readAt(r.file, window, int64(start)*wal.BlockSize)
+		n, blockErr := readAt(r.file, block, int64(start)*format.BlockSize)
+		window := make([]byte, format.First(block[:n], r.logID, number).Want*format.BlockSize)
+		n, windowErr := readAt(r.file, window, int64(start)*format.BlockSize)
 		if err := cmp.Or(err, blockErr, windowErr); err != nil {
 			return fail(err)
 		}
-		first := wal.First(window[:n], r.logID, number)
+		first := format.First(window[:n], r.logID, number)
 		if first.Blocks > 0 && first.Sequence >= from && number > note.Void {
 			r.next = start
 			r.window = window[:n]
@@ -127,10 +127,10 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 			return fail(err)
 		}
 
-		header, _ := wal.ReadHeader(data)
+		header, _ := format.ReadHeader(data)
 		r.last = max(r.last, header.Flushed)
-		for _, piece := range wal.Scan(data, wal.Classify(data, r.logID, number, 0)).Pieces {
-			if piece.Kind != wal.Whole {
+		for _, piece := range format.Scan(data, format.Classify(data, r.logID, number, 0)).Pieces {
+			if piece.Kind != format.Whole {
 				continue
 			}
 			if piece.Sequence >= from {
@@ -138,7 +138,7 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 				return r, nil
 			}
 
-			r.next = piece.Block + wal.BlocksOf(len(piece.Batch))
+			r.next = piece.Block + format.BlocksOf(len(piece.Batch))
 			r.last = piece.Sequence
 		}
 	}
@@ -146,16 +146,16 @@ func OpenLog(db DB, from uint64) (LogReader, error) {
 	return r, nil
 }
 
-// CloseLog closes a reader. It accepts the zero value.
-func CloseLog(r LogReader) {
+// CloseReader closes a reader. It accepts the zero value.
+func CloseReader(r Reader) {
 	if r.open {
 		closeFile(r.file)
 	}
 }
 
 // NextBatch returns the next batch of the WAL, or nil at its current end. A later call may then return more. It returns
-// ErrLogCorrupt if the next batch was stored but is unreadable.
-func NextBatch(r LogReader) (LogReader, []byte, error) {
+// ErrCorrupt if the next batch was stored but is unreadable.
+func NextBatch(r Reader) (Reader, []byte, error) {
 	for {
 		if !r.open {
 			f, err := openFile(SegmentPath(r.dir, r.number), os.O_RDONLY)
@@ -174,7 +174,7 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 
 		// Refill r.window from the file, unless it starts with an intact batch. Before reading, check whether the next
 		// segment exists: if so, the current segment is complete and nothing more will be appended to it.
-		first := wal.First(r.window, r.logID, r.number)
+		first := format.First(r.window, r.logID, r.number)
 		complete := false
 		if first.Blocks == 0 {
 			_, err := os.Stat(SegmentPath(r.dir, r.number+1))
@@ -183,17 +183,17 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 			if r.buffer == nil {
 				r.buffer = make([]byte, windowBytes)
 			}
-			offset := int64(r.next) * wal.BlockSize
+			offset := int64(r.next) * format.BlockSize
 			n, err := readAt(r.file, r.buffer, offset)
 			r.window = r.buffer[:n]
-			first = wal.First(r.window, r.logID, r.number)
+			first = format.First(r.window, r.logID, r.number)
 
-			size := first.Want * wal.BlockSize
+			size := first.Want * format.BlockSize
 			if err == nil && first.Blocks == 0 && size > n { // the batch is larger than the buffer
 				large := make([]byte, size)
 				n, err = readAt(r.file, large, offset)
 				r.window = large[:n]
-				first = wal.First(r.window, r.logID, r.number)
+				first = format.First(r.window, r.logID, r.number)
 			}
 			if err != nil {
 				return r, nil, err
@@ -201,7 +201,7 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 		}
 
 		if first.Blocks > 0 {
-			r.window = r.window[first.Blocks*wal.BlockSize:]
+			r.window = r.window[first.Blocks*format.BlockSize:]
 			r.next += first.Blocks
 			r.last = first.Sequence
 			return r, first.Batch, nil
@@ -215,15 +215,15 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 			if complete {
 				data, err := readFile(path)
 				if errors.Is(err, fs.ErrNotExist) {
-					return r, nil, fmt.Errorf("%w: WAL segment %d was pruned while being read", ErrStore, r.number)
+					return r, nil, fmt.Errorf("%w: WAL segment %d was pruned while being read", ErrIO, r.number)
 				}
 				if err != nil {
 					return r, nil, err
 				}
-				rest = data[min(r.next*wal.BlockSize, len(data)):]
+				rest = data[min(r.next*format.BlockSize, len(data)):]
 			}
 
-			if wal.First(rest, r.logID, r.number).Blocks > 0 { // a batch was appended since the window was read
+			if format.First(rest, r.logID, r.number).Blocks > 0 { // a batch was appended since the window was read
 				r.window = nil
 				continue
 			}
@@ -231,15 +231,15 @@ func NextBatch(r LogReader) (LogReader, []byte, error) {
 			// Gaps are normal among the batches that are being appended. In a complete segment they have two possible
 			// causes: corruption, or an earlier process that crashed during those appends. After such a crash, the next
 			// segment's header records their sequence numbers as flushed.
-			newest, proven := wal.LastSequence(rest, r.logID, r.number)
+			newest, proven := format.LastSequence(rest, r.logID, r.number)
 			corrupt := proven > r.last
 			if complete && !corrupt && newest > r.last {
 				data, err := readFile(SegmentPath(r.dir, r.number+1))
-				header, ok := wal.ReadHeader(data)
+				header, ok := format.ReadHeader(data)
 				corrupt = err != nil || !ok || header.Flushed < newest
 			}
 			if corrupt {
-				return r, nil, fmt.Errorf("%w: the data after batch %d in %s is unreadable", ErrLogCorrupt, r.last, path)
+				return r, nil, fmt.Errorf("%w: the data after batch %d in %s is unreadable", ErrCorrupt, r.last, path)
 			}
 
 			if !complete {

@@ -1,4 +1,4 @@
-package store
+package wal
 
 // #include <errno.h>
 // #include <stdint.h>
@@ -60,11 +60,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 )
 
-// Appender writes batches to the WAL on dedicated threads, so that a sync does not stop the node (see Writer), and
-// several can be in flight.
+// Appender writes batches to the WAL on dedicated threads, so that a sync does not stop the node (see store.Writer),
+// and several can be in flight.
 type Appender struct {
 	Done     chan Appended // the results, in any order; it has a slot for each thread
 	requests C.int
@@ -78,21 +78,21 @@ type Appended struct {
 }
 
 // StartAppender starts an appender for the WAL of db. It runs for the life of the process.
-func StartAppender(db DB, threads int) (Appender, error) {
+func StartAppender(db Database, threads int) (Appender, error) {
 	var requests, results [2]int
 	err := errors.Join(unix.Pipe2(requests[:], unix.O_CLOEXEC), unix.Pipe2(results[:], unix.O_CLOEXEC))
 	if err == nil {
 		err = unix.SetNonblock(results[0], true)
 	}
 	if err != nil {
-		return Appender{}, fmt.Errorf("%w: starting the threads that write the WAL: %w", ErrStore, err)
+		return Appender{}, fmt.Errorf("%w: starting the threads that write the WAL: %w", ErrIO, err)
 	}
 
 	a := Appender{Done: make(chan Appended, threads), requests: C.int(requests[1])}
 	for range threads {
 		go C.serve_appends(C.int(requests[0]), C.int(results[1]))
 	}
-	go forwardResults(os.NewFile(uintptr(results[0]), "the WAL's results"), filepath.Join(db.dir, logDirName), a.Done)
+	go forwardResults(os.NewFile(uintptr(results[0]), "the WAL's results"), filepath.Join(db.Dir, DirName), a.Done)
 
 	return a, nil
 }
@@ -108,7 +108,7 @@ func forwardResults(results *os.File, dir string, done chan<- Appended) {
 			err = unix.Errno(result.error)
 		}
 		if err != nil {
-			err = fmt.Errorf("%w: writing the WAL in %s: %w", ErrStore, dir, err)
+			err = fmt.Errorf("%w: writing the WAL in %s: %w", ErrIO, dir, err)
 		}
 
 		done <- Appended{Sequence: uint64(result.sequence), Took: int64(result.took), Err: err}
@@ -116,23 +116,23 @@ func forwardResults(results *os.File, dir string, done chan<- Appended) {
 }
 
 // Submit starts an Append, whose result arrives on a.Done. NextSegment must not be called before then. ahead is the
-// number of earlier batches that do not count as stored yet. It must be 0 unless the store has OverlapFormat and the
-// segment uses direct I/O.
+// number of earlier batches that do not count as stored yet. It must be 0 unless the store has store.OverlapFormat and
+// the segment uses direct I/O.
 func Submit(a Appender, l Log, batch []byte, ahead int) (Log, error) {
-	l.buffer = wal.AppendBatch(roomFor(l.buffer, LogBytes(batch)), l.note.LogID, l.segment, l.sequence, ahead, batch)
+	l.buffer = format.AppendBatch(roomFor(l.buffer, BytesOf(batch)), l.note.LogID, l.segment, l.Sequence, ahead, batch)
 	request := C.append_request{
-		sequence: C.uint64_t(l.sequence),
+		sequence: C.uint64_t(l.Sequence),
 		fd:       l.file.fd,
-		offset:   C.off_t(l.next) * wal.BlockSize,
+		offset:   C.off_t(l.next) * format.BlockSize,
 		size:     C.size_t(len(l.buffer)),
 	}
 	if !l.direct {
 		request.sync = 1
 	}
-	l.next += len(l.buffer) / wal.BlockSize
+	l.next += len(l.buffer) / format.BlockSize
 
-	if errno := C.submit_append(a.requests, request, unsafe.Pointer(&l.buffer[0]), wal.BlockSize); errno != 0 {
-		return l, fmt.Errorf("%w: queuing a write to the WAL file %s: %w", ErrStore, l.file.path, unix.Errno(errno))
+	if errno := C.submit_append(a.requests, request, unsafe.Pointer(&l.buffer[0]), format.BlockSize); errno != 0 {
+		return l, fmt.Errorf("%w: queuing a write to the WAL file %s: %w", ErrIO, l.file.path, unix.Errno(errno))
 	}
 
 	return l, nil

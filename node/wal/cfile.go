@@ -1,4 +1,4 @@
-package store
+package wal
 
 // #define _GNU_SOURCE
 // #include <errno.h>
@@ -19,8 +19,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 )
+
+// ErrIO is wrapped by the errors of reading and writing the WAL. It has the text of store.ErrStore, because to an
+// operator the WAL is part of the store.
+var ErrIO = errors.New("store")
 
 // file is an open WAL file.
 //
@@ -57,7 +61,7 @@ func readAt(f file, b []byte, offset int64) (int, error) {
 		case n == 0:
 			return total, nil
 		case !errors.Is(err, unix.EINTR):
-			return total, fmt.Errorf("%w: reading the WAL file %s: %w", ErrStore, f.path, err)
+			return total, fmt.Errorf("%w: reading the WAL file %s: %w", ErrIO, f.path, err)
 		}
 	}
 
@@ -73,7 +77,7 @@ func writeAt(f file, b []byte, offset int64) error {
 			b = b[n:]
 			offset += int64(n)
 		case n == 0 || !errors.Is(err, unix.EINTR):
-			return fmt.Errorf("%w: writing the WAL file %s: %w", ErrStore, f.path, cmp.Or(err, io.ErrShortWrite))
+			return fmt.Errorf("%w: writing the WAL file %s: %w", ErrIO, f.path, cmp.Or(err, io.ErrShortWrite))
 		}
 	}
 
@@ -83,7 +87,7 @@ func writeAt(f file, b []byte, offset int64) error {
 // syncFile makes the data written to f durable.
 func syncFile(f file) error {
 	if status, err := C.fdatasync(f.fd); status != 0 {
-		return fmt.Errorf("%w: syncing the WAL file %s: %w", ErrStore, f.path, err)
+		return fmt.Errorf("%w: syncing the WAL file %s: %w", ErrIO, f.path, err)
 	}
 
 	return nil
@@ -113,8 +117,8 @@ func readFile(path string) ([]byte, error) {
 
 // alignedBuffer returns an empty slice with capacity n, aligned as direct I/O requires.
 func alignedBuffer(n int) []byte {
-	b := make([]byte, n+wal.BlockSize)
-	skip := int(-uintptr(unsafe.Pointer(&b[0])) & (wal.BlockSize - 1))
+	b := make([]byte, n+format.BlockSize)
+	skip := int(-uintptr(unsafe.Pointer(&b[0])) & (format.BlockSize - 1))
 
 	return b[skip : skip : skip+n]
 }

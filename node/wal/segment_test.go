@@ -1,4 +1,4 @@
-package store
+package wal
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/node/wal"
+	"tandem/node/wal/format"
 	"tandem/shard/space"
 )
 
@@ -20,16 +20,13 @@ import (
 // its header.
 func TestPruningDoesNotDisturbNextSegment(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
+	db := newDatabase(t)
+	dir := db.Dir
+	l, err := Begin(db, format.Recovery{}, 1, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := BeginLog(db, wal.Recovery{}, 1, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	other, over, pruned := filepath.Join(dir, logDirName, "other"), make(chan struct{}), make(chan error)
+	other, over, pruned := filepath.Join(dir, DirName, "other"), make(chan struct{}), make(chan error)
 	go func() {
 		var errs error
 		for n := 0; ; n++ {
@@ -46,12 +43,12 @@ func TestPruningDoesNotDisturbNextSegment(t *testing.T) {
 		}
 	}()
 	for n := range 30 {
-		blocks := space.MinSegmentBytes/wal.BlockSize + n%2
+		blocks := space.MinSegmentBytes/format.BlockSize + n%2
 		if l, err = NextSegment(l, blocks); err != nil {
 			t.Errorf("segment %d: %v", n+1, err)
 			break
 		}
-		if info, bad := os.Stat(SegmentPath(dir, l.segment)); bad != nil || info.Size() != int64(blocks)*wal.BlockSize {
+		if info, bad := os.Stat(SegmentPath(dir, l.segment)); bad != nil || info.Size() != int64(blocks)*format.BlockSize {
 			t.Errorf("segment %d: want %d blocks, got file %v, error %v", n+1, blocks, info, bad)
 		}
 	}
@@ -63,14 +60,11 @@ func TestPruningDoesNotDisturbNextSegment(t *testing.T) {
 
 // NextSegment succeeds whatever is at the spare's path. A directory there is kept and reported, not deleted.
 func TestInvalidSpareIsNotUsed(t *testing.T) {
-	dir := t.TempDir()
-	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := BeginLog(db, wal.Recovery{}, 1, nil)
+	db := newDatabase(t)
+	dir := db.Dir
+	l, err := Begin(db, format.Recovery{}, 1, nil)
 	for _, name := range []string{spareName, newSegmentName} {
-		path := filepath.Join(dir, logDirName, name)
+		path := filepath.Join(dir, DirName, name)
 		for _, lay := range []func() error{
 			func() error { return os.MkdirAll(filepath.Join(path, "x"), 0o700) },
 			func() error { return os.Symlink(SegmentPath(dir, l.segment), path) },
@@ -100,12 +94,9 @@ func TestInvalidSpareIsNotUsed(t *testing.T) {
 }
 
 func TestNextSegmentNeverReplacesAFile(t *testing.T) {
-	dir := t.TempDir()
-	db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := BeginLog(db, wal.Recovery{}, 1, nil)
+	db := newDatabase(t)
+	dir := db.Dir
+	l, err := Begin(db, format.Recovery{}, 1, nil)
 	if err == nil {
 		l, err = NextSegment(l, 1)
 	}
@@ -121,9 +112,9 @@ func TestNextSegmentNeverReplacesAFile(t *testing.T) {
 	}
 
 	// The next start continues after that file.
-	found, _, err := RecoverLog(db, dir, 0, nil)
+	found, err := recoverLog(db)
 	if err == nil {
-		l, err = BeginLog(db, found, 2, nil)
+		l, err = Begin(db, found, 2, nil)
 	}
 	if err == nil {
 		l, err = NextSegment(l, 1)
@@ -148,17 +139,13 @@ func TestYieldSegmentsKeepsWhatAStartNeeds(t *testing.T) {
 		"an unreadable one":   {math.MaxInt64, 6, 3, 3},
 		"an unreadable last":  {math.MaxInt64, 6, 6, 1},
 	} {
-		dir := t.TempDir()
-		db, err := openForTest(Options{Data: dir, Shards: 1, CacheMB: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		found, _, _ := RecoverLog(db, dir, 0, nil)
-		l, err := BeginLog(db, found, 1, nil)
+		db := newDatabase(t)
+		dir := db.Dir
+		l, err := Begin(db, format.Recovery{}, 1, nil)
 
 		for batch := uint64(1); batch <= 5 && err == nil; batch++ {
-			if l, err = Commit(db, l, ProbePart(nil)); err == nil {
-				mustDo(t, SaveFlush(l, min(batch, 3)))
+			l = appendBatch(t, l, 100)
+			if err = SaveFlush(l, min(batch, 3)); err == nil {
 				l, err = NextSegment(AdoptSavedFlush(l, min(batch, 3)), 1)
 			}
 		}
@@ -172,13 +159,12 @@ func TestYieldSegmentsKeepsWhatAStartNeeds(t *testing.T) {
 			err = errors.Join(err, os.Truncate(SegmentPath(dir, c.garbled), 1))
 		}
 
-		_, yieldErr := yieldSegments(dir, c.bytes)
+		_, yieldErr := YieldSegments(dir, c.bytes)
 		if info, err := os.Stat(SegmentPath(dir, 6)); c.garbled == 0 && (err != nil || time.Until(info.ModTime()) > 0) {
 			t.Errorf("%s: a segment is still dated in the future, so it would not age: %v", name, err)
 		}
-		left, _, listErr := listSegments(dir)
-		found, _, recoverErr := RecoverLog(db, dir, 0, nil)
-		Close(db)
+		left, _, listErr := ListSegments(dir)
+		found, recoverErr := recoverLog(db)
 
 		if err = errors.Join(err, yieldErr, listErr, recoverErr); err != nil {
 			t.Fatal(err)
