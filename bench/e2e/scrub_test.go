@@ -102,7 +102,7 @@ func editShard(t *testing.T, dir string, n int, edit func(store.DB, store.Cursor
 	if err != nil {
 		t.Fatal(err, string(out))
 	}
-	db, err := store.Open(store.Options{Data: dir + ".open", Shards: scrubLayout.Shards, CacheMB: 1}, false, false, false)
+	db, err := store.Open(store.Options{Data: dir + ".open", Shards: scrubLayout.Shards, CacheMB: 1}, store.Mode{})
 	succeed(t, err)
 
 	scan := store.OpenScan(db, 0)

@@ -200,7 +200,7 @@ func TestKeysOfFormat1AreConverted(t *testing.T) {
 func TestTheFirstStartCompletesTheRing(t *testing.T) {
 	dir := savedNode(t, "db-1")
 	must(t, run(Options{Dir: dir}))
-	db, err := store.Open(store.Options{Data: dir, Shards: 6, CacheMB: 1}, false, false, false)
+	db, err := store.Open(store.Options{Data: dir, Shards: 6, CacheMB: 1}, store.Mode{})
 	must(t, err)
 
 	for _, start := range []struct {
@@ -251,7 +251,7 @@ func TestOtherFormatsAreRejectedUnchanged(t *testing.T) {
 
 		// Every other command opens the directory through one of these two functions.
 		before := files(t, dir)
-		_, openErr := store.Open(store.Options{Data: dir, Shards: 6, CacheMB: 1}, true, false, false)
+		_, openErr := store.Open(store.Options{Data: dir, Shards: 6, CacheMB: 1}, store.Mode{Lenient: true})
 		_, copyErr := store.LinkedCopy(dir)
 		for _, err := range []error{openErr, copyErr} {
 			if !errors.Is(err, store.ErrDataDir) || !strings.Contains(err.Error(), text) {

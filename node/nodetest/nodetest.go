@@ -87,7 +87,7 @@ func OpenStore(c store.Options) (store.DB, error) {
 		return store.DB{}, err
 	}
 
-	return store.Open(c, false, true, !store.ContainsStore(names))
+	return store.Open(c, store.Mode{Compactions: true, Create: !store.ContainsStore(names)})
 }
 
 // Unopened returns the wiring of node self of the nodes db-0, db-1 and db-2, without a store or any running loop.

@@ -166,7 +166,7 @@ func TestUnreadableFileDoesNotHideOtherFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if db, err = store.Open(config.StoreOptions(c), true, false, false); err != nil {
+	if db, err = store.Open(config.StoreOptions(c), store.Mode{Lenient: true}); err != nil {
 		t.Fatal(err)
 	}
 	if bad, err := store.UnreadableShards(db); err != nil || !strings.Contains(bad[2], "Corruption") {

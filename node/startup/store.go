@@ -90,7 +90,8 @@ func openStore(wiring *bus.Wiring, create, suspect bool) (openMode, error) {
 		}
 
 		mode := openMode{lenient: lenient, compactions: !suspect && !lenient}
-		wiring.DB, err = store.Open(config.StoreOptions(wiring.Config), mode.lenient, mode.compactions, create)
+		wiring.DB, err = store.Open(config.StoreOptions(wiring.Config),
+			store.Mode{Create: create, Lenient: mode.lenient, Compactions: mode.compactions})
 		if !store.IsCorruption(err) {
 			return mode, err
 		}

@@ -46,7 +46,7 @@ func TestAcrossVersions(t *testing.T) {
 		t.Fatalf("cannot read %s: %v", record, err)
 	}
 
-	db, err := Open(options, false, true, isNew)
+	db, err := Open(options, Mode{Compactions: true, Create: isNew})
 	if err == nil && isNew {
 		db, err = AddFamilies(db, heldBy(shard.Layout{Nodes: 1, Shards: acrossShards}, 0))
 	}

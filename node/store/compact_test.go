@@ -44,7 +44,7 @@ func mustDo(t *testing.T, errs ...error) {
 func layeredShard(t *testing.T) (DB, Options) {
 	t.Helper()
 	c := Options{Data: t.TempDir(), Shards: 1, CacheMB: 8}
-	db, err := Open(c, false, false, true)
+	db, err := Open(c, Mode{Create: true})
 	mustDo(t, err)
 	db, err = AddFamilies(db, []int{0})
 	mustDo(t, err)
@@ -112,7 +112,7 @@ func TestGarbageIsCountedAcrossARestartAndCompacted(t *testing.T) {
 	mustDo(t, FlushShard(db, 0))
 	c.Data = t.TempDir()
 	mustDo(t, cloneFiles(db.dir, c.Data))
-	db, err := Open(c, false, false, false)
+	db, err := Open(c, Mode{})
 	mustDo(t, err)
 
 	before := TablesOf(db, 0)

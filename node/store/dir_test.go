@@ -91,7 +91,7 @@ func TestRemainsOfAStoreAreNotOverwritten(t *testing.T) {
 		if err != nil || !ContainsStore(names) {
 			t.Errorf("a directory with %s does not count as a store: %v", name, err)
 		}
-		if _, err := Open(c, false, true, !ContainsStore(names)); err == nil {
+		if _, err := Open(c, Mode{Compactions: true, Create: !ContainsStore(names)}); err == nil {
 			t.Errorf("a directory with only %s was opened as a complete store", name)
 		}
 	}

@@ -39,7 +39,7 @@ func openForTest(c Options) (DB, error) {
 	if err != nil {
 		return DB{}, err
 	}
-	return Open(c, false, true, !ContainsStore(names))
+	return Open(c, Mode{Compactions: true, Create: !ContainsStore(names)})
 }
 
 // heldBy returns the shards of which a node has a replica.

@@ -47,8 +47,7 @@ func TestStartCountSurvivesLossOfTheWAL(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if db, err = Open(Options{Data: lost, Shards: 1, CacheMB: 1},
-		true, false, false); err != nil {
+	if db, err = Open(Options{Data: lost, Shards: 1, CacheMB: 1}, Mode{Lenient: true}); err != nil {
 		t.Fatal(err)
 	}
 	start, former, err := RecordStart(db, 200)
@@ -83,7 +82,7 @@ func TestCorruptLocalKeyIsDetected(t *testing.T) {
 		err = os.WriteFile(tables[0], text, 0o600)
 	}
 	if err == nil {
-		db, err = Open(c, false, false, false)
+		db, err = Open(c, Mode{})
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -115,7 +114,7 @@ func TestTruncatedFileOfLocalKeysIsDetected(t *testing.T) {
 		t.Fatal(tables, err)
 	}
 	if err = os.Truncate(tables[len(tables)-1], 700); err == nil {
-		db, err = Open(c, true, false, false)
+		db, err = Open(c, Mode{Lenient: true})
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -62,7 +62,7 @@ func copyOf(t *testing.T, dir string, without ...string) string {
 // recoverIn opens the store in a directory and recovers its WAL.
 func recoverIn(t *testing.T, dir string) (format.Recovery, error) {
 	t.Helper()
-	db, err := Open(Options{Data: dir, Shards: 1, CacheMB: 1}, false, false, false)
+	db, err := Open(Options{Data: dir, Shards: 1, CacheMB: 1}, Mode{})
 	if err != nil {
 		t.Fatal(err)
 	}

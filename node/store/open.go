@@ -38,22 +38,27 @@ const (
 	hintPrefixSize = 1
 )
 
-// Open opens the database in c.Data, or creates it if create is set. The database contains only what was flushed:
-// Replay adds the rest from the WAL.
-//
-// With lenient set, unreadable table files do not fail the open. compactions must be false while a file is known to be
-// corrupt, because RocksDB rejects all writes once a compaction has hit corruption.
+// Mode says how Open treats a database.
+type Mode struct {
+	Create  bool // create the database, instead of opening an existing one
+	Lenient bool // unreadable table files do not fail the open
+	// Compactions enables automatic compactions. It must be false while a file is known to be corrupt, because RocksDB
+	// rejects all writes once a compaction has hit corruption.
+	Compactions bool
+}
+
+// Open opens the database in c.Data. The database contains only what was flushed: Replay adds the rest from the WAL.
 //
 // A directory of another format is left unchanged, and Open returns ErrDataDir.
-func Open(c Options, lenient, compactions, create bool) (DB, error) {
+func Open(c Options, mode Mode) (DB, error) {
 	if _, err := CheckFormat(c.Data); err != nil {
 		return DB{}, err
 	}
 
 	base := databaseOptions(c)
-	base.SetCreateIfMissing(create)
-	base.SetParanoidChecks(!lenient)
-	base.SetDisableAutoCompactions(!compactions)
+	base.SetCreateIfMissing(mode.Create)
+	base.SetParanoidChecks(!mode.Lenient)
+	base.SetDisableAutoCompactions(!mode.Compactions)
 
 	// Enable insert hints. The keys of a batch are sorted, so a memtable insert can start its search at the previous
 	// key with the same prefix. grocksdb has no setter for this option.
@@ -66,7 +71,7 @@ func Open(c Options, lenient, compactions, create bool) (DB, error) {
 	pauses := addPauses(options)
 
 	names := []string{"default"}
-	if !create {
+	if !mode.Create {
 		names, err = grocksdb.ListColumnFamilies(options, c.Data)
 		if err != nil {
 			return DB{}, fmt.Errorf("%w: opening %s: %w", ErrStore, c.Data, err)

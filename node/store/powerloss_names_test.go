@@ -128,7 +128,7 @@ func TestPowerLossKeepsTheWALWithoutUnsyncedNames(t *testing.T) {
 			if err = cloneFiles(live, copied); err != nil {
 				return err
 			}
-			if db, err = Open(Options{Data: copied, Shards: 1, CacheMB: 1}, false, false, false); err != nil {
+			if db, err = Open(Options{Data: copied, Shards: 1, CacheMB: 1}, Mode{}); err != nil {
 				return err
 			}
 			opened = tables

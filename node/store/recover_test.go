@@ -201,7 +201,7 @@ func TestReplayMatchesTheVerdict(t *testing.T) {
 			t.Fatal(err)
 		}
 		v := judged(bad, walcheck.Known{})
-		db, err := Open(c, false, false, false)
+		db, err := Open(c, Mode{})
 		found := format.Recovery{}
 		if err == nil {
 			found, _, err = RecoverLog(db, c.Data, 0, nil)

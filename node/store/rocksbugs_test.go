@@ -61,7 +61,7 @@ func userKey(id string) []byte {
 // wiped. Level 1 has the wipe and the users written since, in several files. Level 0 has some updates.
 func leveledStore(t *testing.T) leveled {
 	t.Helper()
-	db, err := Open(Options{Data: t.TempDir(), Shards: 1, CacheMB: 1}, false, false, true)
+	db, err := Open(Options{Data: t.TempDir(), Shards: 1, CacheMB: 1}, Mode{Create: true})
 	if err == nil {
 		db, err = AddFamilies(db, []int{0})
 	}
@@ -164,7 +164,7 @@ func corruptCopy(t *testing.T, db DB, name string, at int) DB {
 	}
 	flipIn(t, path, at)
 
-	copied, err := Open(Options{Data: dir, Shards: 1, CacheMB: 1}, true, false, false)
+	copied, err := Open(Options{Data: dir, Shards: 1, CacheMB: 1}, Mode{Lenient: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -333,7 +333,7 @@ func TestSalvageKeepsTheOrderOfLevels(t *testing.T) {
 		if err := Salvage(corrupt.dir, dir); err != nil {
 			t.Fatalf("level %d: %v", level, err)
 		}
-		db, err := Open(Options{Data: dir, Shards: 1, CacheMB: 1}, false, false, false)
+		db, err := Open(Options{Data: dir, Shards: 1, CacheMB: 1}, Mode{})
 		if err != nil {
 			t.Fatalf("level %d: %v", level, err)
 		}

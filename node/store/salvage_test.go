@@ -85,7 +85,7 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 			if err = os.WriteFile(path, text, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			db, err = Open(c, true, false, false)
+			db, err = Open(c, Mode{Lenient: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -98,7 +98,7 @@ func TestFilesThatCannotBeOpened(t *testing.T) {
 				t.Fatal(err)
 			}
 			c.Data = without
-			salvaged, err := Open(c, false, false, false)
+			salvaged, err := Open(c, Mode{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -61,7 +61,7 @@ func OpenStopped(dir string, options StoppedOptions) (s Stopped, err error) {
 	if options.AsNode {
 		RepairCurrent(s.Path, names)
 	}
-	s.DB, err = Open(toolOptions(s.Path), true, false, false)
+	s.DB, err = Open(toolOptions(s.Path), Mode{Lenient: true})
 	if err != nil {
 		return s, err
 	}
@@ -148,7 +148,7 @@ func OpenSalvaged(from, to string) (DB, error) {
 		return DB{}, err
 	}
 
-	return Open(toolOptions(to), false, false, false)
+	return Open(toolOptions(to), Mode{})
 }
 
 // CloseStopped closes a store, and removes it if it is a copy.
