@@ -32,7 +32,7 @@ func (wholeRun) Fatalf(format string, args ...any) { log.Fatalf(format, args...)
 func TestMain(m *testing.M) {
 	store, nodes, members := fake.StartCluster(wholeRun{})
 
-	const ample = fake.Patience
+	const ample = fake.MaxWait
 	quiet, counters := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: ample}, counters)
 	links := router.Start(router.Config{Cluster: "tandem", Links: 1, Deadline: ample, Try: ample, Silence: ample,
@@ -49,7 +49,7 @@ func TestMain(m *testing.M) {
 }
 
 func connect() *client.Client {
-	c, err := client.Connect(context.Background(), clusterURL, client.Options{AttemptTimeout: fake.Patience})
+	c, err := client.Connect(context.Background(), clusterURL, client.Options{AttemptTimeout: fake.MaxWait})
 	if err != nil {
 		log.Fatal(err)
 	}

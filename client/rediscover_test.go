@@ -53,7 +53,7 @@ func TestConnectWaitsLongerForASlowNode(t *testing.T) {
 		return members
 	})
 
-	ctx, cancel := context.WithTimeout(t.Context(), fake.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), fake.MaxWait)
 	defer cancel()
 	if _, err := discover(ctx, cluster{members: []host.Member{{Address: service}}}); err != nil {
 		t.Error(err)

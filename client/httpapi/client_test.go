@@ -27,7 +27,7 @@ func TestInvalidGatewayURL(t *testing.T) {
 		"http://[::1]:8080/tandem": true, "127.0.0.1:8080": true, "localhost:8080": true, "": false, "ftp://a:1": false,
 		"[::1]:8080/tandem": true, "gateway": true, "8080": false, ":8080": false, "https:/a": false, "a:b": false,
 		"http://": false, "http://127.0.0.1:8080/api/user/": false} {
-		_, err := New(Flags{Gateway: gateway}, fake.Patience)
+		_, err := New(Flags{Gateway: gateway}, fake.MaxWait)
 		if right != (err == nil) || !right && !strings.Contains(err.Error(), "expected http://host:port") {
 			t.Errorf("%q: %v", gateway, err)
 		}
@@ -35,7 +35,7 @@ func TestInvalidGatewayURL(t *testing.T) {
 }
 
 func TestCAFileNeedsAScheme(t *testing.T) {
-	_, err := New(Flags{Gateway: "localhost:8443", CA: "ca.pem"}, fake.Patience)
+	_, err := New(Flags{Gateway: "localhost:8443", CA: "ca.pem"}, fake.MaxWait)
 	if err == nil || !strings.Contains(err.Error(), "https://host:port") {
 		t.Errorf("got %v", err)
 	}
@@ -63,7 +63,7 @@ func TestErrorsNameTheFlag(t *testing.T) {
 		"TANDEM_TOKEN): expected only the token": {Gateway: plain.URL, Token: "secret\nsecret"},
 		"401 Unauthorized: unknown token":        {Gateway: plain.URL, Token: "secret\r"},
 	} {
-		c, err := New(flags, fake.Patience)
+		c, err := New(flags, fake.MaxWait)
 		if err == nil {
 			_, _, err = Status(c)
 		}
@@ -84,7 +84,7 @@ func TestTokenDoesNotFollowRedirects(t *testing.T) {
 		http.Redirect(w, r, other.URL, http.StatusFound)
 	}))
 	defer gateway.Close()
-	client, err := New(Flags{Gateway: gateway.URL, Token: "secret"}, fake.Patience)
+	client, err := New(Flags{Gateway: gateway.URL, Token: "secret"}, fake.MaxWait)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func TestTokenFileIsReloaded(t *testing.T) {
 	defer server.Close()
 	path := filepath.Join(t.TempDir(), "token")
 	save(t, path, "old\n")
-	c, err := New(Flags{Gateway: server.URL, TokenFile: path}, fake.Patience)
+	c, err := New(Flags{Gateway: server.URL, TokenFile: path}, fake.MaxWait)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func TestTokenFromAPipeIsReadOnce(t *testing.T) {
 	fmt.Fprintln(w, "piped")
 	w.Close()
 
-	c, err := New(Flags{Gateway: server.URL, TokenFile: fmt.Sprint("/dev/fd/", r.Fd())}, fake.Patience)
+	c, err := New(Flags{Gateway: server.URL, TokenFile: fmt.Sprint("/dev/fd/", r.Fd())}, fake.MaxWait)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +164,7 @@ func TestCAFileIsReloaded(t *testing.T) {
 
 	path := filepath.Join(t.TempDir(), "ca.pem")
 	save(t, path, wrong)
-	c, err := NewBulk(Flags{Gateway: server.URL, CA: path}, fake.Patience)
+	c, err := NewBulk(Flags{Gateway: server.URL, CA: path}, fake.MaxWait)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -250,7 +250,7 @@ func TestAListOfGatewaysIsTriedInOrder(t *testing.T) {
 	defer wrong.Close()
 	defer right.Close()
 
-	c, err := New(Flags{Gateway: wrong.URL + ", " + right.URL + "/a,b", Token: "t"}, fake.Patience)
+	c, err := New(Flags{Gateway: wrong.URL + ", " + right.URL + "/a,b", Token: "t"}, fake.MaxWait)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -74,7 +74,7 @@ type followed struct {
 }
 
 func followAll(t *testing.T, q FeedQuery, gateways ...Client) (got followed) {
-	ctx, cancel := context.WithTimeout(t.Context(), fake.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), fake.MaxWait)
 	defer cancel()
 
 	for batch, err := range Follow(ctx, gateways, q) {
@@ -119,7 +119,7 @@ func TestFollowOutlastsAnyResponseOnceConnected(t *testing.T) {
 			t.Parallel()
 			gateway := feedClient(t, sending(behindLine+resetLine), trouble, trouble, finishing)
 
-			got := followAll(t, FeedQuery{Stall: fake.Patience}, gateway)
+			got := followAll(t, FeedQuery{Stall: fake.MaxWait}, gateway)
 			if got.err != nil || got.text != behindLine+resetLine+caughtUpLine || len(got.broken) != 3 {
 				t.Fatalf("got %+v, want each line once, after three failures", got)
 			}
@@ -134,7 +134,7 @@ func TestFollowRejectsARedirectThatDropsTheToken(t *testing.T) {
 	redirect := http.RedirectHandler(api.FeedPath, http.StatusFound).ServeHTTP
 	gateway := feedClient(t, sending(behindLine), redirect, sending(caughtUpLine), finishing)
 
-	if got := followAll(t, FeedQuery{Stall: fake.Patience}, gateway); got.text != behindLine+resetLine+caughtUpLine {
+	if got := followAll(t, FeedQuery{Stall: fake.MaxWait}, gateway); got.text != behindLine+resetLine+caughtUpLine {
 		t.Errorf("got %+v, want the feed after the token", got)
 	}
 }

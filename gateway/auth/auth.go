@@ -154,13 +154,13 @@ const (
 	MaxDelay = time.Second
 
 	forgetAfter = time.Minute // an address is forgotten after this long without a failure
-	maxSites    = 1 << 14     // how many client addresses are tracked separately; further ones share one entry
+	maxClients  = 1 << 14     // how many client addresses are tracked separately; further ones share one entry
 )
 
 // Failure is a failed authentication from an address. Wait receives the delay for its response.
 type Failure struct {
-	Site netip.Addr
-	Wait chan<- time.Duration
+	Client netip.Addr
+	Wait   chan<- time.Duration
 }
 
 type penalty struct {
@@ -180,15 +180,15 @@ func ThrottleFailures(failures <-chan Failure) {
 			maps.DeleteFunc(penalties, func(_ netip.Addr, p penalty) bool { return now.Sub(p.last) > forgetAfter })
 		}
 
-		if _, tracked := penalties[f.Site]; !tracked && len(penalties) >= maxSites {
-			f.Site = netip.Addr{}
+		if _, tracked := penalties[f.Client]; !tracked && len(penalties) >= maxClients {
+			f.Client = netip.Addr{}
 		}
 
 		delay := MinDelay
-		if p := penalties[f.Site]; now.Sub(p.last) <= forgetAfter {
+		if p := penalties[f.Client]; now.Sub(p.last) <= forgetAfter {
 			delay = min(2*p.delay, MaxDelay)
 		}
-		penalties[f.Site] = penalty{delay, now}
+		penalties[f.Client] = penalty{delay, now}
 		f.Wait <- delay
 	}
 }

@@ -33,7 +33,7 @@ func expectConnected(t *testing.T, a, b net.Conn) {
 	t.Helper()
 	for from, to := range map[net.Conn]net.Conn{a: b, b: a} {
 		_, _ = io.WriteString(from, "x")
-		_ = to.SetDeadline(time.Now().Add(fake.Patience))
+		_ = to.SetDeadline(time.Now().Add(fake.MaxWait))
 		if _, err := to.Read(make([]byte, 1)); err != nil {
 			t.Error(err)
 		}
@@ -42,7 +42,7 @@ func expectConnected(t *testing.T, a, b net.Conn) {
 
 func accept(t *testing.T, socket net.Listener) net.Conn {
 	t.Helper()
-	_ = socket.(*net.TCPListener).SetDeadline(time.Now().Add(fake.Patience))
+	_ = socket.(*net.TCPListener).SetDeadline(time.Now().Add(fake.MaxWait))
 	conn, err := socket.Accept()
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +60,7 @@ func TestEmptyBacklogAdmitsNoNewConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if _, err := net.DialTimeout("tcp", socket.Addr().String(), fake.Patience); !errors.Is(err, unix.ECONNREFUSED) {
+	if _, err := net.DialTimeout("tcp", socket.Addr().String(), fake.MaxWait); !errors.Is(err, unix.ECONNREFUSED) {
 		t.Errorf("a new connection: got %v, want it refused", err)
 	}
 	expectConnected(t, client, server)

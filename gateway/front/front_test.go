@@ -68,7 +68,7 @@ func exchange(t testing.TB, address string, texts ...string) []string {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(fake.Patience))
+	_ = conn.SetDeadline(time.Now().Add(fake.MaxWait))
 	for i, text := range texts {
 		if i > 0 {
 			time.Sleep(5 * time.Millisecond)

@@ -26,7 +26,7 @@ func TestARefusalArrivesAlthoughTheBodyIsClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(fake.Patience))
+	_ = conn.SetDeadline(time.Now().Add(fake.MaxWait))
 
 	body := strings.Repeat("x", 12<<20)
 	if _, err := fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: %d\r\n\r\n%s",

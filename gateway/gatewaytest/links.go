@@ -13,7 +13,7 @@ import (
 func AwaitLinks(t testing.TB, r *router.Router, node int, up bool) {
 	t.Helper()
 	if !fake.Eventually(func() bool { return allLinksAre(r.Views.Load().Nodes[node].Links, up) }) {
-		t.Fatalf("the connections to node %d did not reach up = %v within %v", node, up, fake.Patience)
+		t.Fatalf("the connections to node %d did not reach up = %v within %v", node, up, fake.MaxWait)
 	}
 }
 

@@ -88,7 +88,7 @@ func (r *aggregatorRig) set(reply mockReply) chan struct{} {
 // shard.
 func (r *aggregatorRig) awaitAggregator(status int, headers ...string) string {
 	r.T.Helper()
-	for end := time.Now().Add(fake.Patience); time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(fake.MaxWait); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		got := r.Do("GET", "/api/user/13AE742", "", headers...)
 		if got.Header.Get(api.ReadFromHeader) != fromAggregator {
 			continue
@@ -167,7 +167,7 @@ func TestReadsFallBackToTheShard(t *testing.T) {
 		"another server":    {status: 404, header: http.Header{api.PartitionHeader: nil}},
 	} {
 		asked := r.set(reply)
-		for end := time.Now().Add(fake.Patience); len(asked) == 0; time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(fake.MaxWait); len(asked) == 0; time.Sleep(time.Millisecond) {
 			got := r.Do("GET", "/api/user/13AE742", "")
 			if got.Body != ada+"\n" || got.Header.Get(api.ReadFromHeader) != api.ReadFromShard || time.Now().After(end) {
 				t.Fatalf("%s: got %s from %q", name, got.Body, got.Header.Get(api.ReadFromHeader))

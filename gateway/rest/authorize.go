@@ -111,7 +111,7 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 
 			// Slow down clients that guess tokens.
 			delay := make(chan time.Duration, 1)
-			failures <- auth.Failure{Site: clientKey(parseRemoteAddr(r.RemoteAddr)), Wait: delay}
+			failures <- auth.Failure{Client: clientKey(parseRemoteAddr(r.RemoteAddr)), Wait: delay}
 			time.Sleep(<-delay)
 		}
 		service.Metrics.Unauthorized.WithLabelValues(strconv.Itoa(decision.Status)).Inc()

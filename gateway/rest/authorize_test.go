@@ -107,7 +107,7 @@ func TestNotReadyWithoutKeys(t *testing.T) {
 	available.Store(true)
 	select {
 	case <-w.HasKeys:
-	case <-time.After(fake.Patience):
+	case <-time.After(fake.MaxWait):
 		t.Fatal("the keys were not read again")
 	}
 	r.Must(200, "GET", "/readyz", "")
@@ -259,7 +259,7 @@ func TestFailedAttemptsAreSlowedDown(t *testing.T) {
 	go auth.ThrottleFailures(failures)
 	fail := func(host string) time.Duration {
 		wait := make(chan time.Duration, 1)
-		failures <- auth.Failure{Site: clientKey(parseRemoteAddr(host + ":1")), Wait: wait}
+		failures <- auth.Failure{Client: clientKey(parseRemoteAddr(host + ":1")), Wait: wait}
 		return <-wait
 	}
 	if a, b, c := fail("192.0.2.1"), fail("192.0.2.1"), fail("192.0.2.2"); a != auth.MinDelay || b != 2*auth.MinDelay || c != auth.MinDelay {
@@ -284,7 +284,7 @@ func TestAStreamEndsWithItsToken(t *testing.T) {
 	Authorize(&Service{}, find, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		select {
 		case <-r.Context().Done():
-		case <-time.After(fake.Patience):
+		case <-time.After(fake.MaxWait):
 			t.Error("the stream goes on")
 		}
 	})).ServeHTTP(httptest.NewRecorder(), request)

@@ -42,7 +42,7 @@ func (r *rig) readFeed(query string) (lines []api.FeedLine) {
 // followFeed opens an endless feed, and returns a function that reads up to the next line that matches.
 func (r *rig) followFeed(query string) func(func(api.FeedLine) bool) api.FeedLine {
 	r.T.Helper()
-	response, err := (&http.Client{Timeout: fake.Patience}).Get(r.URL + api.FeedPath + "?follow=true&" + query)
+	response, err := (&http.Client{Timeout: fake.MaxWait}).Get(r.URL + api.FeedPath + "?follow=true&" + query)
 	if err != nil || response.StatusCode != 200 {
 		r.T.Fatalf("open the feed: %v, %v", response, err)
 	}
@@ -226,7 +226,7 @@ func TestFeedNeedsUpgradedNodes(t *testing.T) {
 		}
 	}
 
-	for end := time.Now().Add(fake.Patience); time.Now().Before(end); {
+	for end := time.Now().Add(fake.MaxWait); time.Now().Before(end); {
 		if got := r.Do("GET", api.FeedPath+"?since=now", ""); got.Status == 501 && strings.Contains(got.Body, "upgrade") {
 			return
 		}
@@ -243,7 +243,7 @@ func TestFeedAfterAPlainRequest(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		_ = conn.SetDeadline(time.Now().Add(fake.Patience))
+		_ = conn.SetDeadline(time.Now().Add(fake.MaxWait))
 
 		in := bufio.NewReader(conn)
 		for _, step := range [][2]string{{"/api/user/changes2", "not found"}, {path, `"caught_up":true`}, {countPath, "count"}} {
@@ -278,7 +278,7 @@ func TestFeedReadsWritesWhileItsClientIsBlocked(t *testing.T) {
 	}
 
 	r.Must(204, "DELETE", "/api/user/"+first, "")
-	for end := time.Now().Add(fake.Patience); lines("write") == 0; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(fake.MaxWait); lines("write") == 0; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the feed has not read the write")
 		}
@@ -319,7 +319,7 @@ func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
 	if got := next(hasOp(api.OpError)); got.Problem.Status != 503 {
 		t.Errorf("got %+v, want status 503", got)
 	}
-	for end := time.Now().Add(fake.Patience); freeFeeds(r.service) < sharedFeeds; time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(fake.MaxWait); freeFeeds(r.service) < sharedFeeds; time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%d feeds are still open", sharedFeeds-freeFeeds(r.service))
 		}

@@ -36,7 +36,7 @@ func TestHandshakeFailureIsReportedOnce(t *testing.T) {
 	reasons := map[string]bool{"the node rejects this gateway: another incarnation": true, foreign: true}
 	// A dial that times out replaces the reason until the next handshake.
 	all, text := r.readyz()
-	for end := time.Now().Add(fake.Patience); !strings.Contains(text, "incarnation") && time.Now().Before(end); {
+	for end := time.Now().Add(fake.MaxWait); !strings.Contains(text, "incarnation") && time.Now().Before(end); {
 		all, text = r.readyz()
 	}
 	peers := ""
@@ -159,7 +159,7 @@ func TestALeaderWithoutALeaseCountsAsNone(t *testing.T) {
 	r.nodes[0].FailingChecks = "shards: it serves none of its 16 shards: no lease from db-1 (8)"
 	r.nodes[0].Mutex.Unlock()
 
-	for end := time.Now().Add(fake.Patience); ; time.Sleep(2 * time.Millisecond) {
+	for end := time.Now().Add(fake.MaxWait); ; time.Sleep(2 * time.Millisecond) {
 		// Make the link ping, because the pong carries the node's new state.
 		select {
 		case r.service.Router.Views.Load().Nodes[0].Links[0].Nudge <- struct{}{}:

@@ -173,7 +173,7 @@ func askHalfClosed(r *rig, request string) string {
 	}
 	defer conn.Close()
 
-	_ = conn.SetDeadline(time.Now().Add(fake.Patience))
+	_ = conn.SetDeadline(time.Now().Add(fake.MaxWait))
 	fmt.Fprint(conn, request)
 	_ = conn.(*net.TCPConn).CloseWrite()
 	response, err := http.ReadResponse(bufio.NewReader(conn), nil)

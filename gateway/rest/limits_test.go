@@ -68,7 +68,7 @@ func (r *rig) limited(byFront bool, connections, rate, burst int) string {
 // requestOn sends a request on an open connection. It returns status 0 if the connection was closed.
 func requestOn(t *testing.T, conn net.Conn, path string) gatewaytest.Result {
 	t.Helper()
-	_ = conn.SetDeadline(time.Now().Add(fake.Patience))
+	_ = conn.SetDeadline(time.Now().Add(fake.MaxWait))
 	fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\n\r\n", path)
 	answer, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	if err != nil {

@@ -152,7 +152,7 @@ func TestAScanStopsWhenItsCallerLeaves(t *testing.T) {
 	r.scanForever()
 	awaitScans := func(n int) {
 		for began := time.Now(); len(r.service.scans) != n; time.Sleep(time.Millisecond) {
-			if time.Since(began) > fake.Patience {
+			if time.Since(began) > fake.MaxWait {
 				t.Fatalf("got %d scans, want %d", len(r.service.scans), n)
 			}
 		}

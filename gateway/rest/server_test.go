@@ -52,7 +52,7 @@ func talk(t *testing.T, address, text string, methods ...string) []gatewaytest.R
 func converse(t *testing.T, conn net.Conn, text string, methods ...string) []gatewaytest.Result {
 	t.Helper()
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(fake.Patience))
+	_ = conn.SetDeadline(time.Now().Add(fake.MaxWait))
 	if _, err := io.WriteString(conn, text); err != nil {
 		t.Fatal(err)
 	}

@@ -51,7 +51,7 @@ func TestTheFrontStops(t *testing.T) {
 	}
 	select {
 	case <-over:
-	case <-time.After(fake.Patience):
+	case <-time.After(fake.MaxWait):
 		t.Error("the front does not end")
 	}
 }
@@ -88,7 +88,7 @@ func awaitSignal(t *testing.T, signal <-chan struct{}, what string) {
 
 	select {
 	case <-signal:
-	case <-time.After(fake.Patience):
+	case <-time.After(fake.MaxWait):
 		t.Fatal("timeout waiting for " + what)
 	}
 }

@@ -133,7 +133,7 @@ func TestBothReplicasDown(t *testing.T) {
 			}
 			began := time.Now()
 			got := r.Must(503, "DELETE", "/api/user/"+id, "")
-			if took := time.Since(began); took > fake.Patience {
+			if took := time.Since(began); took > fake.MaxWait {
 				t.Errorf("it took %v", took)
 			}
 			if !strings.Contains(got.Body, leader.Name) && !strings.Contains(got.Body, backup.Name) {

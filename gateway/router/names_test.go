@@ -39,7 +39,7 @@ func TestLinkResolvesNodeName(t *testing.T) {
 	router, link := loneRouter("db-0.test:"+port, slog.DiscardHandler)
 	router.Book = peer.OpenBook(router.Members, lookup)
 	go runLink(router, link)
-	end := time.Now().Add(fake.Patience)
+	end := time.Now().Add(fake.MaxWait)
 	for again := 0; again < 3; { // make the link dial three times while the lookup is still pending
 		if time.Now().After(end) {
 			t.Fatal("the state does not mention the pending lookup")

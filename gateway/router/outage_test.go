@@ -124,7 +124,7 @@ func TestLossOfAllLinksIsLoggedOnce(t *testing.T) {
 				logged = got
 				lines++
 			}
-		case <-time.After(fake.Patience):
+		case <-time.After(fake.MaxWait):
 			t.Fatalf("only %d outages were reported", n)
 		}
 	}
@@ -169,7 +169,7 @@ func TestFlappingNodeHasOneKindOfOutage(t *testing.T) {
 			if got.lifetime > 0 {
 				welcomed++
 			}
-		case <-time.After(fake.Patience):
+		case <-time.After(fake.MaxWait):
 			t.Fatalf("got %d handshakes before the timeout, want 12", welcomed)
 		}
 	}

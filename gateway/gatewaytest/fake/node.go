@@ -19,12 +19,12 @@ import (
 // ClockOffset is how far the clock of the fake nodes is ahead of this machine's.
 const ClockOffset = int64(1e15)
 
-// Patience is how long a test polls for a condition before it fails.
-const Patience = 30 * time.Second
+// MaxWait is how long a test waits for something that must happen, before it fails.
+const MaxWait = 30 * time.Second
 
-// Eventually polls a condition, and reports whether it came to hold within Patience.
+// Eventually polls a condition, and reports whether it came to hold within MaxWait.
 func Eventually(holds func() bool) bool {
-	for deadline := time.Now().Add(Patience); !holds(); time.Sleep(2 * time.Millisecond) {
+	for deadline := time.Now().Add(MaxWait); !holds(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			return false
 		}

@@ -27,7 +27,7 @@ func DialAndSend(t testing.TB, to net.Listener, text string) net.Conn {
 	}
 	t.Cleanup(func() { conn.Close() })
 
-	_ = conn.SetDeadline(time.Now().Add(Patience))
+	_ = conn.SetDeadline(time.Now().Add(MaxWait))
 	if _, err = conn.Write([]byte(text)); err != nil {
 		t.Fatal(err)
 	}
