@@ -30,7 +30,7 @@ const (
 	TakeoverFirst       = 6 // a store that displaces another waits for the backups to take over
 	RejoinKeepsWitness  = 6 // a store that rejoins with its data leaves its shards their witnesses
 	MajorityKept        = 6 // a voter is not removed while the majority needs it
-	DispensableNodes    = 6 // a leaving node that the cluster can do without is not waited for
+	DispensableNodes    = 6 // a leaving node without replicas can go while other nodes are dead
 	ProvenCopies        = 6 // a copy is given up only for others whose nodes have shown that they have them
 	SettingAside        = 6 // a dropped copy or suffix that may have the only trace of a write keeps its files
 	ReadBacks           = 6 // a snapshot is read back before it counts
@@ -62,7 +62,7 @@ const (
 // Capabilities of a connection, which has those of the version that it has negotiated. Kinds and fields are those of
 // package wire.
 const (
-	AgesFrame     = 4 // the kind Ages
+	AgesFrame     = 4 // the kind Ages, and the events of a snapshot
 	SnapshotSums  = 4 // the kind SnapSum
 	Scrubs        = 4 // the kind Scrub
 	ClusterFrame  = 4 // the kind Cluster, and the list of nodes in the greeting
