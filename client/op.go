@@ -21,7 +21,8 @@ type Patch struct {
 	Group *int64
 
 	// AttributeMap sets the keys that it has, and removes those whose value is nil. Nested maps are merged likewise.
-	// A nil or empty map changes nothing. Values are encoded as by encoding/json, but times in UTC.
+	// A nil or empty map changes nothing. Values are encoded as by encoding/json, but times in UTC and with nine
+	// decimals, so that they sort rightly.
 	AttributeMap map[string]any
 
 	// Attributes is the same as a JSON merge patch (RFC 7396); a patch takes only one of the two. The JSON null removes
@@ -88,7 +89,7 @@ func OpUpdate(id string, patch Patch, condition ...Precondition) Op {
 	}
 
 	// A nested nil map must not become null either, which would remove its key.
-	merge, err := jsonv2.Marshal(patch.AttributeMap, jsonv1.DefaultOptionsV1(), api.TimesInUTC(),
+	merge, err := jsonv2.Marshal(patch.AttributeMap, jsonv1.DefaultOptionsV1(), api.SortableTimes(),
 		jsonv2.FormatNilMapAsNull(false), jsontext.AllowInvalidUTF8(false), jsontext.EscapeForHTML(false))
 	switch {
 	case len(patch.Attributes) > 0:

@@ -33,7 +33,8 @@ func TestBothTransportsUseFieldIndexes(t *testing.T) {
 	c := startTest(t, 3)
 	c.addAccounts(300)
 	for i := range 40 {
-		c.must(200, "PATCH", fmt.Sprintf("/api/user/user-%03d", 7*i), fmt.Sprintf(`{"attributes":{"orgs":["o%d","all"]}}`, i%3))
+		c.must(200, "PATCH", fmt.Sprintf("/api/user/user-%03d", 7*i),
+			fmt.Sprintf(`{"attributes":{"orgs":["o%d","all"],"seen":"2020-02-29T23:00:0%dZ"}}`, i%3, i%4))
 	}
 
 	march := time.Date(2020, 3, 1, 0, 0, 0, 0, time.FixedZone("", 3600))
@@ -44,6 +45,9 @@ func TestBothTransportsUseFieldIndexes(t *testing.T) {
 		{Filter: "attributes.logins=17"},
 		{Filter: "attributes.logins<?", Args: []any{30}, OrderBy: "attributes.logins desc"},
 		{Filter: "created<?", Args: []any{march}, Fields: []string{"name"}},
+		{Filter: "attributes.seen=?", Args: []any{march}},
+		{Filter: "attributes.seen>? attributes.seen<=?", Args: []any{march, march.Add(time.Second)}},
+		{Filter: "attributes.seen<=?", Args: []any{march}, OrderBy: "attributes.seen desc"},
 		{CreatedAfter: march},
 		{Filter: `starts_with(name,"Zo")`, OrderBy: "name"},
 		{OrderBy: "created desc"},
@@ -69,7 +73,7 @@ func TestBothTransportsUseFieldIndexes(t *testing.T) {
 	if !hasScanned(scanner) {
 		t.Fatal("without indexes, no scan is noticed")
 	}
-	for _, field := range []string{"attributes.orgs", "attributes.logins", "created", "name"} {
+	for _, field := range []string{"attributes.orgs", "attributes.logins", "attributes.seen", "created", "name"} {
 		c.mustTandem("index", "create", field)
 	}
 

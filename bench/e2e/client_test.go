@@ -263,7 +263,7 @@ func clientPatchesWithAMap(t *testing.T, c *client.Client) {
 	user, err := c.Create(ctx, client.User{Attributes: []byte(`{"a":1,"b":{"x":1}}`)})
 	succeed(t, err)
 
-	const dated = `{"b":{"x":1},"ends":"2026-01-31T12:00:00Z"}`
+	const dated = `{"b":{"x":1},"ends":"2026-01-31T12:00:00.000000000Z"}`
 	for _, step := range []struct {
 		changes map[string]any
 		want    string

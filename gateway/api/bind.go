@@ -12,12 +12,6 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// TimesInUTC is the option with which a client encodes an application's values. In attributes, times compare as texts,
-// so they must not depend on the application's zone.
-func TimesInUTC() json.Options {
-	return json.WithMarshalers(json.MarshalFunc(func(t time.Time) ([]byte, error) { return t.UTC().MarshalJSON() }))
-}
-
 // BindFilter replaces each ? that stands for a value in a filter with the next argument.
 func BindFilter(filter string, args []any) (string, error) {
 	tokens, err := filterParser.Lex("", strings.NewReader(filter))
@@ -27,6 +21,11 @@ func BindFilter(filter string, args []any) (string, error) {
 
 	var bound []byte
 	used := 0
+	times := map[int]time.Time{} // by their offsets in bound
+	noteTime := json.WithMarshalers(json.MarshalFunc(func(t time.Time) ([]byte, error) {
+		times[len(bound)] = t
+		return t.UTC().MarshalJSON()
+	}))
 	for _, token := range tokens {
 		if token.Value != "?" {
 			bound = append(bound, token.Value...)
@@ -37,7 +36,7 @@ func BindFilter(filter string, args []any) (string, error) {
 			continue
 		}
 
-		value, err := json.Marshal(args[used-1], TimesInUTC())
+		value, err := json.Marshal(args[used-1], noteTime)
 		if kind := jsontext.Value(value).Kind(); err != nil || kind == 'n' || kind == '[' || kind == '{' {
 			return "", fmt.Errorf("argument %d: expected a text in UTF-8, a finite number, a boolean or a time", used)
 		}
@@ -59,7 +58,11 @@ func BindFilter(filter string, args []any) (string, error) {
 		return "", errors.New("expected a closing quote") // an argument would supply it, and its text become syntax
 	case used != len(args):
 		return "", fmt.Errorf("expected %d arguments, one for each ?, found %d", used, len(args))
+	case len(times) == 0:
+		return string(bound), nil
 	}
 
-	return string(bound), nil
+	branches, _ := parseBranches(string(bound)) // an invalid filter has none, and its query reports the error
+
+	return respellTimes(string(bound), branches, times), nil
 }
