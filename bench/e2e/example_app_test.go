@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -49,5 +50,24 @@ func TestExampleApplication(t *testing.T) {
 	}
 	if n := c.count(); n != 1 {
 		t.Errorf("got %d users, want only the one that existed before", n)
+	}
+}
+
+// TestExampleFlows gives the example's own tests of its flows a cluster, and a node to kill.
+func TestExampleFlows(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	plan.Indexes = "email:unique"
+	c := startPlan(t, plan)
+	for _, key := range []string{"password", "sessions", "reset", "failures", "login_blocked"} {
+		c.mustTandem("private", "add", key)
+	}
+
+	out, err := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-vet=off", "-v", "-timeout=5m",
+		"-run=^TestFlows$", "tandem/client/example", "-flows.gateway=http://"+plan.HTTP,
+		fmt.Sprint("-flows.kill=", c.processes[1].Cmd.Process.Pid)).CombinedOutput()
+	t.Logf("%s", out)
+	if err != nil || !strings.Contains(string(out), "--- PASS: TestFlows ") {
+		t.Fatalf("the flows have not passed; error: %v", err)
 	}
 }

@@ -51,7 +51,8 @@ func TestTutorial(t *testing.T) {
 			steps = append(steps, block[3])
 		}
 	}
-	steps = slices.Insert(steps, len(steps)-1, "tandem private add password",
+	steps = slices.Insert(steps, len(steps)-1,
+		"for key in password sessions reset failures login_blocked; do tandem private add $key; done",
 		fmt.Sprintf("go -C %q run ./client/example", root))
 	here := strings.NewReplacer("127.0.0.1:8080", gateway, "127.0.0.1:7400", fmt.Sprint("127.0.0.1:", port),
 		"127.0.0.1:7403", fmt.Sprint("127.0.0.1:", port+3), "docker compose", *tutorialCompose,

@@ -1,62 +1,98 @@
 package main
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
-	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"tandem/client"
 )
 
-var errLogin = errors.New("wrong email or password")
+const (
+	maxSessions = 20 // a further login ends the oldest
+	maxFailures = 5  // one digit; see failureCount
+	sessionLife = 14 * 24 * time.Hour
+	lockTime    = 15 * time.Minute
+)
 
-// logIn returns the account with an email and a password. It is the only code that asks for private attributes.
-func logIn(ctx context.Context, c *client.Client, email, password string) (client.User, error) {
-	user, err := c.WithPrivate().GetByEmail(ctx, strings.TrimSpace(email))
+var errLogin = errors.New("wrong email or password, or a locked account")
+
+// failureCount returns the attribute failures: a count and its expiry. It is always stored, and always equally long, so
+// that even an account at the size limit can count.
+func failureCount(n int) [2]int64 { return [2]int64{int64(n), time.Now().Add(lockTime).Unix()} }
+
+// logIn returns the token of a new session, or errLogin.
+func (s service) logIn(ctx context.Context, email, password string) (string, error) {
+	user, err := s.users.GetByEmail(ctx, strings.TrimSpace(email))
 	if err != nil && !errors.Is(err, client.ErrNotFound) {
-		return client.User{}, err
+		return "", err
 	}
-
-	// A struct would also match "Password", which is not private, and which any writer could therefore set.
-	var attributes map[string]any
-	_ = json.Unmarshal(user.Attributes, &attributes) // they are either empty, or an object
-	stored, _ := attributes["password"].(string)
-	if stored == "" {
+	_, checked := decode(user)
+	if checked.password == "" {
 		hashPassword(password) // a quick refusal would show which emails have an account
-		return client.User{}, errLogin
+		return "", errLogin
 	}
-
-	matches, err := verifyPassword(stored, password)
+	isRight, err := verifyPassword(checked.password, password) // slow, so it runs only once
 	if err != nil {
-		return client.User{}, err
+		return "", err
 	}
-	if !matches || isBlocked(attributes["login_blocked"], time.Now()) {
-		return client.User{}, errLogin
-	}
-	user.Attributes = nil // the hash goes no further
 
-	return user, nil
+	// The failures are checked only now. Before the hashing, simultaneous guesses would all see the same count.
+	token := newToken(user.ID)
+	err = s.change(ctx, user.ID, func(_ account, private secrets) (client.Patch, error) {
+		wasReset := private.password != checked.password
+		switch {
+		case s.admits(private, token): // our own write
+			return client.Patch{}, nil
+		case wasReset, private.blocked, private.failures >= maxFailures:
+			return client.Patch{}, errLogin
+		case !isRight: // a lost response makes it count again, which errs on the safe side
+			return client.Patch{AttributeMap: map[string]any{"failures": failureCount(private.failures + 1)}}, nil
+		}
+
+		sessions := append(private.sessions, grant{s.digest(token), time.Now().Add(sessionLife).Unix()})
+		sessions = sessions[max(0, len(sessions)-maxSessions):]
+		return client.Patch{AttributeMap: map[string]any{"sessions": sessions, "failures": failureCount(0)}}, nil
+	})
+
+	switch {
+	case err != nil && !errors.Is(err, errToken):
+		return "", err
+	case err != nil, !isRight:
+		return "", errLogin
+	}
+
+	return token, nil
 }
 
-// isBlocked reads the attribute that "tandem import --from" gives an account that may not log in: true, or the time at
-// which the block ends.
-func isBlocked(block any, now time.Time) bool {
-	text, _ := block.(string)
-	if end, err := time.Parse(time.RFC3339, text); err == nil {
-		return now.Before(end)
-	}
+// checkSession returns the account of a session, or errToken. It costs one read. Never ask a cache instead, which can
+// lack a logout.
+func (s service) checkSession(ctx context.Context, token string) (owner account, err error) {
+	err = s.change(ctx, ownerOf(token), func(a account, private secrets) (client.Patch, error) {
+		if !s.admits(private, token) {
+			return client.Patch{}, errToken
+		}
+		owner = a
+		return client.Patch{}, nil // an empty patch writes nothing
+	})
 
-	return block != nil && block != false
+	return owner, err
 }
 
-// readPassword returns the first line of standard input.
-func readPassword() string {
-	input := bufio.NewScanner(os.Stdin)
-	input.Scan()
+// logOut ends a session, if it has not ended yet.
+func (s service) logOut(ctx context.Context, token string) error {
+	err := s.change(ctx, ownerOf(token), func(_ account, private secrets) (client.Patch, error) {
+		i := s.find(private.sessions, token)
+		if i < 0 {
+			return client.Patch{}, nil
+		}
+		return client.Patch{AttributeMap: map[string]any{"sessions": slices.Delete(private.sessions, i, i+1)}}, nil
+	})
+	if errors.Is(err, errToken) {
+		return nil
+	}
 
-	return input.Text()
+	return err
 }

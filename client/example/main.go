@@ -1,8 +1,10 @@
 // Command example is a small application on the Go client. It takes one account through its life: sign-up, login, a
-// change of the profile, and deletion, while a cache follows the change feed. docs/client.md walks through it.
+// change of the profile, a password reset, logout and deletion, while a cache follows the change feed. docs/client.md
+// walks through it.
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	cryptorand "crypto/rand"
@@ -26,7 +28,7 @@ func main() {
 	admin := flag.String("admin", "", "only serve the administration page, on this `PORT` of 127.0.0.1")
 	gateway := flag.String("gateway", cmp.Or(os.Getenv("TANDEM_GATEWAY"), "http://127.0.0.1:8080"),
 		"the gateway's `URL` (or TANDEM_GATEWAY); a token is taken from TANDEM_TOKEN")
-	login := flag.String("login", "", "only log in as the account with this `EMAIL`; the password is read from stdin")
+	login := flag.String("login", "", "only check the password of the account with this `EMAIL`; it is read from stdin")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		log.Fatalf("unexpected argument %q; give the gateway's URL with --gateway", flag.Arg(0))
@@ -59,13 +61,13 @@ func run(gateway, login, admin string) error {
 	}
 
 	if login != "" {
-		user, err := logIn(ctx, c, login, readPassword())
-		if err == nil {
-			fmt.Printf("Logged in: %q\n", user.Name)
-		}
+		return tryPassword(ctx, c, login)
+	}
+	if err := requirePrivateKeys(ctx, c, gateway); err != nil {
 		return err
 	}
 
+	accounts := service{users: c.WithPrivate(), era: os.Getenv("SESSION_ERA")}
 	users := newCache(c)
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return users.follow(ctx) })
@@ -75,67 +77,104 @@ func run(gateway, login, admin string) error {
 	})
 	group.Go(func() error {
 		defer stop()
-		return tour(ctx, c, users)
+		return tour(ctx, accounts, users)
 	})
 
 	return group.Wait()
 }
 
-// tour uses each part of the application once. Its email is random, so it meets no user of yours or of another run.
-func tour(ctx context.Context, c *client.Client, users cache) error {
+// tryPassword lets an operator check that an imported password works. It writes nothing, and so counts no failures:
+// never offer it in place of logIn.
+func tryPassword(ctx context.Context, c *client.Client, email string) error {
+	input := bufio.NewScanner(os.Stdin)
+	input.Scan()
+
+	user, err := c.WithPrivate().GetByEmail(ctx, strings.TrimSpace(email))
+	if err != nil && !errors.Is(err, client.ErrNotFound) {
+		return err
+	}
+	_, private := decode(user)
+	if private.password == "" || private.blocked {
+		return errLogin
+	}
+	if isRight, err := verifyPassword(private.password, input.Text()); !isRight {
+		return cmp.Or(err, errLogin)
+	}
+	fmt.Printf("Logged in: %q\n", user.Name)
+
+	return nil
+}
+
+// tour uses each part of the application. Its email is random, so it meets no user of yours or of another run.
+func tour(ctx context.Context, s service, users cache) error {
 	email := fmt.Sprintf("grace.%08x@example.org", rand.Uint32())
 	password := cryptorand.Text()
-	if err := signUp(ctx, c, "Grace Hopper", email, password, profile{City: "New York", Theme: "dark"}); err != nil {
+	if err := s.signUp(ctx, "Grace Hopper", email, password, profile{City: "New York", Theme: "dark"}); err != nil {
 		return fmt.Errorf("sign up: %w", err)
 	}
 	fmt.Println("Signed up:", email)
 
-	err := signUp(ctx, c, "Another Grace", strings.ToUpper(email), password, profile{})
+	err := s.signUp(ctx, "Another Grace", strings.ToUpper(email), password, profile{})
 	if !errors.Is(err, client.ErrNotUnique) {
 		return fmt.Errorf("expected the second sign-up of %s to be refused as a duplicate, got %v", email, err)
 	}
 	fmt.Println("Refused a second sign-up: the email is taken")
 
-	if _, err := logIn(ctx, c, email, password); err != nil {
+	session, err := s.logIn(ctx, email, password)
+	if err != nil {
 		return fmt.Errorf("log in: %w", err)
 	}
-	fmt.Println("Logged in with the password")
-
-	grace, p, err := lookUp(ctx, c, email)
+	grace, err := s.checkSession(ctx, session)
 	if err != nil {
-		return fmt.Errorf("look up: %w", err)
+		return fmt.Errorf("check the session: %w", err)
 	}
-	fmt.Printf("Found by email: %s of %s\n", grace.Name, p.City)
-	if err := showCached(ctx, users, grace); err != nil {
-		return err
-	}
+	fmt.Printf("Logged in: %s of %s\n", grace.Name, grace.City)
 
-	grace, err = updateProfile(ctx, c, grace.ID, map[string]any{"city": "Arlington"})
-	if err != nil {
+	moved := profile{City: "Arlington", Theme: grace.Theme}
+	if err := s.updateProfile(ctx, session, grace.profile, moved); err != nil {
 		return fmt.Errorf("update the profile: %w", err)
 	}
-	fmt.Println("Changed the city to Arlington")
-	if err := showCached(ctx, users, grace); err != nil {
+	if err := showCached(ctx, users, grace.ID, moved.City); err != nil {
 		return err
 	}
 
-	if err := c.Delete(ctx, grace.ID); err != nil {
+	reset, _, err := s.beginReset(ctx, email)
+	if err != nil {
+		return fmt.Errorf("begin a reset: %w", err)
+	}
+	password = cryptorand.Text()
+	if err := s.finishReset(ctx, reset, password); err != nil {
+		return fmt.Errorf("finish the reset: %w", err)
+	}
+	if _, err := s.checkSession(ctx, session); !errors.Is(err, errToken) {
+		return fmt.Errorf("expected the reset to end the session, got %v", err)
+	}
+	fmt.Println("Reset the password, which ended the session")
+
+	session, err = s.logIn(ctx, email, password)
+	if err != nil {
+		return fmt.Errorf("log in again: %w", err)
+	}
+	if err := s.logOut(ctx, session); err != nil {
+		return fmt.Errorf("log out: %w", err)
+	}
+	if err := s.users.Delete(ctx, grace.ID); err != nil {
 		return fmt.Errorf("delete the account: %w", err)
 	}
-	fmt.Println("Deleted the account")
+	fmt.Println("Logged in and out again, and deleted the account")
 
 	return nil
 }
 
-// showCached waits until the feed has brought this version of a user to the cache, and prints it from there.
-func showCached(ctx context.Context, users cache, want client.User) error {
+// showCached waits until the feed has brought a user's new city to the cache, and prints the user from there.
+func showCached(ctx context.Context, users cache, id, city string) error {
 	for {
-		user, hit, err := users.get(ctx, want.ID)
+		user, hit, err := users.get(ctx, id)
 		if err != nil {
 			return fmt.Errorf("wait for the cache: %w", err)
 		}
-		if hit && user.ETag == want.ETag {
-			fmt.Printf("In the cache: %s\n", user.Attributes)
+		if cached, _ := decode(user); hit && cached.City == city {
+			fmt.Printf("Moved, and now in the cache: %s\n", user.Attributes)
 			return nil
 		}
 		time.Sleep(20 * time.Millisecond)
