@@ -63,7 +63,7 @@ func run(gateway, login, admin string) error {
 	if login != "" {
 		return tryPassword(ctx, c, login)
 	}
-	if err := requirePrivateKeys(ctx, c, gateway); err != nil {
+	if err := requirePrivateKeys(ctx, c); err != nil {
 		return err
 	}
 

@@ -34,7 +34,7 @@ func requireUniqueEmails(ctx context.Context, c *client.Client, gateway string) 
 }
 
 // requirePrivateKeys fails unless the secrets are private. That includes login_blocked, or any writer could lift it.
-func requirePrivateKeys(ctx context.Context, c *client.Client, gateway string) error {
+func requirePrivateKeys(ctx context.Context, c *client.Client) error {
 	private, err := c.PrivateKeys(ctx)
 	if err != nil {
 		return err
@@ -43,11 +43,11 @@ func requirePrivateKeys(ctx context.Context, c *client.Client, gateway string) e
 	commands := ""
 	for _, key := range []string{"password", "sessions", "reset", "failures", "login_blocked"} {
 		if !slices.Contains(private, key) {
-			commands += fmt.Sprintf("\n  bin/tandem private add %s --gateway %s", key, gateway)
+			commands += "\n  tandem private add " + key
 		}
 	}
 	if commands != "" {
-		return errors.New("this cluster would expose secrets. Make them private, then try again:" + commands)
+		return errors.New("this cluster would expose secrets. Run these commands against it first:" + commands)
 	}
 
 	return nil
