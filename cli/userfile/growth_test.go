@@ -76,3 +76,18 @@ func TestMergingGrowsWithTheAttributes(t *testing.T) {
 		return func() { merge.IsFormerSelf(user, user) }
 	})
 }
+
+func TestLevelsBeyondTheLimitCostNothing(t *testing.T) {
+	allocations := func(levels int) float64 {
+		file := "name,email,group,attributes" + strings.Repeat(".a", levels) + "\nn,e,1,x\n"
+		return testing.AllocsPerRun(1, func() {
+			if got := readText(t, file, Options{Attributes: true}); !strings.Contains(got.said, "rejected 2: attributes.a.a") {
+				t.Errorf("%d levels: %.200s", levels, got.said)
+			}
+		})
+	}
+
+	if few, many := allocations(20), allocations(5000); many > few+1000 {
+		t.Errorf("%.0f allocations for 20 levels, but %.0f for 5000", few, many)
+	}
+}

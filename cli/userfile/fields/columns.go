@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"tandem/cli/userfile/systems"
+	"tandem/shard/attributes"
 )
 
 // Columns is the position of the first column that each field is read from, or -1.
@@ -122,7 +123,8 @@ func matchAttributes(l *Layout, titles, keys []string, rules Rules) {
 	for i, title := range titles {
 		title = strings.TrimSpace(title)
 		if len(title) > len(prefix) && strings.EqualFold(title[:len(prefix)], prefix) {
-			l.paths[i] = strings.Split(title[len(prefix):], ".")
+			// One level too many gets a user rejected, and each further one would copy the value again.
+			l.paths[i] = strings.SplitN(title[len(prefix):], ".", attributes.MaxDepth+1)
 			l.omitted[i] = l.omitted[i] || IsAmong(rules.Omit, l.paths[i][0])
 		}
 	}
