@@ -89,9 +89,11 @@ func TestFindingsHaveTheirCauses(t *testing.T) {
 		"two dead nodes of three": {nodes{survivor, dead1, dead2}, shards{unserved},
 			strings.Repeat("unserved shards, ", 4) + "node db-1, node db-2", "3 problems;"},
 		"a node that is catching up": {nodes{survivor}, nil, "node db-0, node db-0", "1 problem;"},
-		"a slow node":                {nodes{slow}, shards{witnessed, without1}, "node db-1, node db-1, node db-1", "1 problem;"},
-		"a slow takeover":            {nodes{dead1}, shards{beforeTakeover, inTakeover}, "node db-1, node db-1", "1 problem;"},
-		"a wrong clock":              {nodes{skewed}, shards{witnessed}, ", node db-1", "2 problems;"},
+		"a slow node": {nodes{slow}, shards{witnessed, without1},
+			"node db-1, node db-1, node db-1", "1 problem;"},
+		"a slow takeover": {nodes{dead1}, shards{beforeTakeover, inTakeover},
+			"node db-1, node db-1", "1 problem;"},
+		"a wrong clock": {nodes{skewed}, shards{witnessed}, ", node db-1", "2 problems;"},
 	} {
 		o := api.Overview{Nodes: c.nodes, Shards: c.shards}
 		o.Health, o.Findings = diagnose(&o, CopySurvey{}, nil)
