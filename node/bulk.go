@@ -2,10 +2,11 @@ package main
 
 import (
 	"io/fs"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"tandem/internal/host"
-	"tandem/node/bus"
 	"tandem/node/internal/cgroup"
 	"tandem/node/store"
 	"tandem/shard/admit"
@@ -17,7 +18,8 @@ const minThrottled = 80 * time.Millisecond
 
 // runBulkPace sets the pace of all bulk work on this node, from its CPU quota and from the requests that have waited.
 // It reads the quota below root every second, because a container can be resized while it runs.
-func runBulkPace(node *bus.Node, storage *bus.Storage, root fs.FS) {
+func runBulkPace(log *slog.Logger, db store.DB, waited, flushing <-chan struct{},
+	published *atomic.Pointer[textapi.CPU], root fs.FS) {
 	var duty admit.Duty
 	var flushes int       // see admit.CompactionShare
 	var throttled []int64 // how many seconds ago the quota ran out, within the last minute
@@ -27,20 +29,20 @@ func runBulkPace(node *bus.Node, storage *bus.Storage, root fs.FS) {
 	for {
 		limit := admit.JobLimit(cpu.Quota)
 		share := admit.ShareAt(duty, limit, host.Clock())
-		if flushes > 0 && !store.IsCompacting(storage.DB) {
+		if flushes > 0 && !store.IsCompacting(db) {
 			flushes = 0
 		}
 		compactions := admit.CompactionShare(share, limit, flushes)
 		// Flushes do not yield to requests, because memory and the WAL would grow meanwhile.
 		const ms = int64(time.Millisecond)
-		rested := store.SetPauses(storage.DB, admit.Pause(limit, ms), admit.Pause(compactions, ms))
-		node.CPU.Store(&textapi.CPU{Quota: cpu.Quota, ThrottledSecondsAgo: throttled, BulkShare: share,
+		rested := store.SetPauses(db, admit.Pause(limit, ms), admit.Pause(compactions, ms))
+		published.Store(&textapi.CPU{Quota: cpu.Quota, ThrottledSecondsAgo: throttled, BulkShare: share,
 			RestedMs: time.Duration(rested).Milliseconds()})
 
 		select {
-		case <-storage.Waited:
+		case <-waited:
 			duty = admit.Cut(duty, limit, host.Clock())
-		case <-storage.Flushing:
+		case <-flushing:
 			flushes++
 		case <-seconds:
 			before := cpu
@@ -51,7 +53,7 @@ func runBulkPace(node *bus.Node, storage *bus.Storage, root fs.FS) {
 			}
 
 			if len(throttled) == 0 { // a node that is throttled badly cannot tell the status
-				node.Log.Warn("this node is throttled by its CPU quota, so requests may be late", "cpus", cpu.Quota)
+				log.Warn("this node is throttled by its CPU quota, so requests may be late", "cpus", cpu.Quota)
 			}
 			throttled = append(throttled, 0)
 		}

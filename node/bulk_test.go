@@ -30,14 +30,14 @@ func TestThreadsFollowTheQuota(t *testing.T) {
 
 func TestBulkWorkFollowsTheQuotaAndWaitingRequests(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), shard.Layout{Nodes: 3, Shards: 3}, 0)
-	go runBulkPace(&wiring.Node, &wiring.Storage, halfACPU)
+	go runBulkPace(wiring.Log, wiring.DB, wiring.Waited, wiring.Flushing, wiring.CPU, halfACPU)
 
 	limit := admit.JobLimit(0.5)
 	nodetest.Await(t, "the quota's share", func() bool { return wiring.CPU.Load().BulkShare == limit })
-	usual := bus.BulkPause(&wiring.Node, time.Millisecond)
+	usual := bus.BulkPause(bus.ReadOnly(wiring.CPU), time.Millisecond)
 
 	nodetest.Await(t, "longer pauses", func() bool {
 		bus.Offer(wiring.Waited, struct{}{})
-		return bus.BulkPause(&wiring.Node, time.Millisecond) > usual
+		return bus.BulkPause(bus.ReadOnly(wiring.CPU), time.Millisecond) > usual
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -69,7 +70,7 @@ func main() {
 	err = startup.RetryAfterFailure(early, err, stop)
 	proc.StopAs(output, err, exitCode(settings, err))
 
-	go runReload(&early.Node, parsed.Model, reloads)
+	go runReload(&early.Node, early.SlowRequest, parsed.Model, reloads)
 	proc.NotifyStarted("") // before Load, because the operator may start the other nodes only afterwards
 
 	// Load can wait for the other nodes indefinitely, so another goroutine watches for signals meanwhile.
@@ -205,7 +206,8 @@ var reloadable = []string{"slow-request", "log-format", "log-level"}
 
 // runReload rereads the flags, the environment and the configuration file on each SIGHUP. If the new settings are
 // invalid, the node keeps the current ones.
-func runReload(node *bus.Node, current *kong.Application, signals <-chan os.Signal) {
+func runReload(node *bus.Node, slowRequest *atomic.Pointer[time.Duration], current *kong.Application,
+	signals <-chan os.Signal) {
 	for range signals {
 		var next config.Config
 		parser, err := kong.New(&next, parserOptions(io.Discard, io.Discard, func(int) {})...)
@@ -224,7 +226,7 @@ func runReload(node *bus.Node, current *kong.Application, signals <-chan os.Sign
 		current = parser.Model
 
 		if slices.Contains(applied, "slow-request") {
-			node.SlowRequest.Store(new(next.SlowRequest))
+			slowRequest.Store(new(next.SlowRequest))
 		}
 		proc.SetLog(node.Output, next.LogSettings)
 		node.Log.Info("settings reloaded", "taken", applied, "after a restart", needRestart)

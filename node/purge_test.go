@@ -98,22 +98,22 @@ func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 	if err := store.PutLocal(w.DB, store.PurgeKey, store.EncodePurge(old)); err != nil {
 		t.Fatal(err)
 	}
-	restarted, own, fresh := w.Node, w.Storage, bus.NewPurges()
-	restarted.Config.PurgeWithin = 24 * time.Hour
+	own, fresh := *w, bus.NewPurges()
+	own.Config.PurgeWithin = 24 * time.Hour
 	own.Purges.Requests, own.Purges.Status = fresh.Requests, fresh.Status
 	deleted := time.Now().Truncate(time.Millisecond)
-	go purge.Run(&restarted, &w.Replicas, &own)
+	go purge.Run(&own.Node, &w.Replicas, purge.Wire(&own))
 
 	eventually(t, "the purge waits for the scan", func() bool {
-		return strings.Contains(bus.QueryPurgeStatus(&own).Step, "scans")
+		return strings.Contains(bus.QueryPurgeStatus(&own.Storage).Step, "scans")
 	})
 	time.Sleep(300 * time.Millisecond)
-	if found := nodetest.FilesContaining(w.Config.Data, marker); len(found) != 1 || !bus.QueryPurgeStatus(&own).PurgedUpTo.IsZero() {
-		t.Errorf("while the scan is open: got status %+v and the name in %v; want an unfinished purge and one file", bus.QueryPurgeStatus(&own), found)
+	if found := nodetest.FilesContaining(w.Config.Data, marker); len(found) != 1 || !bus.QueryPurgeStatus(&own.Storage).PurgedUpTo.IsZero() {
+		t.Errorf("while the scan is open: got status %+v and the name in %v; want an unfinished purge and one file", bus.QueryPurgeStatus(&own.Storage), found)
 	}
 
 	store.CloseScan(scan.Scan)
-	eventually(t, "the purge ends", func() bool { return !bus.QueryPurgeStatus(&own).PurgedUpTo.IsZero() })
+	eventually(t, "the purge ends", func() bool { return !bus.QueryPurgeStatus(&own.Storage).PurgedUpTo.IsZero() })
 
 	if found := nodetest.FilesContaining(w.Config.Data, marker); len(found) > 0 || !store.TablesOf(w.DB, 0).Clean {
 		t.Errorf("after the purge: got the name in %v, want no file and clean tables", found)
@@ -141,7 +141,7 @@ func TestSealRemovesTheSpareSegment(t *testing.T) {
 	}
 
 	// The first call only waits until the pruning loop is idle.
-	if _, err := bus.SealWAL(&w.Storage); err != nil {
+	if _, err := bus.SealWAL(w.Purges.Retire, w.Purges.Seal); err != nil {
 		t.Fatal(err)
 	}
 	retired := make(chan error, 1)
@@ -149,7 +149,7 @@ func TestSealRemovesTheSpareSegment(t *testing.T) {
 	<-retired
 	plantSpare()
 
-	if _, err := bus.SealWAL(&w.Storage); err != nil {
+	if _, err := bus.SealWAL(w.Purges.Retire, w.Purges.Seal); err != nil {
 		t.Fatal(err)
 	}
 	if found := nodetest.FilesContaining(w.Config.Data, marker); len(found) > 0 {

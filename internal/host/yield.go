@@ -13,7 +13,7 @@ const (
 
 // LetOthersGo yields to other goroutines a few times, for as long as they keep adding to queue. The queue's consumer
 // calls it before a system call, so that one system call handles more of the queued items.
-func LetOthersGo[T any](queue chan T) {
+func LetOthersGo[T any](queue <-chan T) {
 	previous := 0
 	for yields := range maxYields {
 		n := len(queue)

@@ -42,7 +42,7 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 	var proposed *shard.Topology
 	for deadline := time.Now().Add(textapi.ChangeTimeout); time.Now().Before(deadline); time.Sleep(proposeEvery) {
 		report := bus.InspectViews(&wiring.Peers)
-		state := withTopology(&wiring.Node, report.State)
+		state := withTopology(wiring, report.State)
 		t := state.Topology
 
 		if proposed != nil && t.Revision > proposed.Revision && shard.Reflects(&t, proposed) {

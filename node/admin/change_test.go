@@ -26,7 +26,7 @@ func TestCommandsOutlastAnElection(t *testing.T) {
 		for election, wantRefusal := range map[time.Duration]bool{300 * time.Millisecond: false, time.Second: true} {
 			synctest.Test(t, func(t *testing.T) {
 				wiring, began := nodetest.Unopened(0), time.Now()
-				wiring.State.Store(&views.State{})
+				wiring.Cluster.State.Store(&views.State{})
 				wiring.Views = &bus.ViewService{Inspect: make(chan chan<- bus.ViewsReport)}
 				defer close(wiring.Views.Inspect)
 				go func() {

@@ -73,11 +73,11 @@ func handleConns(wiring *bus.Wiring, _ []string) any {
 }
 
 func handleReady(wiring *bus.Wiring, _ []string) any {
-	health := status.Starting(&wiring.Node)
+	health := status.Starting(wiring)
 	if wiring.Started {
 		replicas := status.Replicas(&wiring.Node, &wiring.Replicas)
 		views := bus.InspectViews(&wiring.Peers)
-		health = status.Node(&wiring.Node, &wiring.Storage, &wiring.Peers, replicas, views)
+		health = status.Node(&wiring.Node, status.WireReadiness(wiring), replicas, views)
 	}
 
 	checks := readiness.NodeChecks(health)

@@ -32,7 +32,7 @@ func TestGetFromCorruptReplicaReportsCorruption(t *testing.T) {
 		wiring.ByShard[5] = bus.NewReplicaLoop()
 		share := replicas.Share{Loop: wiring.ByShard[5],
 			Replicas: []replicas.Replica{replicas.New(state, db, store.Meta{}, index.Built{})}}
-		go replicas.Run(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, share)
+		go replicas.Run(&wiring.Node, &wiring.Replicas, replicas.Wire(wiring), share)
 
 		want := "no user has the id"
 		if reason != "" {
@@ -54,7 +54,7 @@ func TestGetWithoutARoleReportsNoMissingUser(t *testing.T) {
 	wiring.ByShard[0] = bus.NewReplicaLoop()
 	share := replicas.Share{Loop: wiring.ByShard[0],
 		Replicas: []replicas.Replica{replicas.New(state, wiring.DB, store.Meta{}, index.Built{})}}
-	go replicas.Run(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, share)
+	go replicas.Run(&wiring.Node, &wiring.Replicas, replicas.Wire(wiring), share)
 
 	if got := fmt.Sprint(handleGet(wiring, []string{id})); !strings.Contains(got, movedAway) {
 		t.Errorf("after a cutover: got %s, want %q", got, movedAway)
@@ -62,7 +62,7 @@ func TestGetWithoutARoleReportsNoMissingUser(t *testing.T) {
 
 	// A new node that reuses the number of an original node learns the list of nodes before it learns the views. It
 	// must not assume that it holds the original node's shards.
-	bus.AdoptRoster(&wiring.Node, shard.Roster{Revision: 5})
+	bus.AdoptRoster(&wiring.Membership, shard.Roster{Revision: 5})
 	if got := fmt.Sprint(handleGet(wiring, []string{id})); !strings.Contains(got, "holds no replica of shard 0") {
 		t.Errorf("before the first cluster state: got %s, want no replica", got)
 	}

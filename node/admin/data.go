@@ -180,7 +180,7 @@ func handleWAL(wiring *bus.Wiring, args []string) any {
 
 	requests := make(chan disk.WALRequest, 1)
 	reply := make(chan disk.WALResponse, 1)
-	go disk.RunWALReader(&wiring.Node, &wiring.Storage, requests)
+	go disk.RunWALReader(&wiring.Node, wiring.DB, wiring.IndexLookups, requests)
 	requests <- disk.WALRequest{Shard: s, History: r.State.Log.History, First: lsn, Last: lsn + n - 1,
 		MaxEntries: int(n), Reply: reply}
 	close(requests)

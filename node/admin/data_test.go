@@ -16,7 +16,7 @@ import (
 // report it as wrong a second time. The test plays the replica's loop, so that the rejection never reaches RocksDB.
 func TestVerifyReportsAWrongIndexOnce(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
-	wiring.State.Store(&views.State{Indexes: shard.IndexBit(shard.EmailIndex)})
+	wiring.Cluster.State.Store(&views.State{Indexes: shard.IndexBit(shard.EmailIndex)})
 	loop := bus.NewReplicaLoop()
 	loop.IndexTasks = make(chan bus.IndexTask, 1)
 	wiring.ByShard = make([]*bus.ReplicaLoop, nodetest.Layout.Shards)

@@ -18,7 +18,8 @@ import (
 const healingTick = time.Second
 
 // RunHealing keeps track of which nodes respond and keep up. On the Raft leader it also does what an operator would: it
-// takes dead and sick nodes out of the ring, and puts them back once they have returned.
+// takes dead and sick nodes out of the ring, and puts them back once they have returned. It takes the whole
+// wiring, because it surveys this node as the status report does, and dials the others.
 func RunHealing(wiring *bus.Wiring) {
 	timing := healing.TimingOf(config.HealAfter(wiring.Config))
 	var watch healing.Watch
@@ -37,7 +38,7 @@ func RunHealing(wiring *bus.Wiring) {
 			continue
 		}
 
-		state := withTopology(&wiring.Node, report.State)
+		state := withTopology(wiring, report.State)
 		var survey healingSurvey
 		if leads && healing.MayChange(&state, &watch, timing) {
 			survey = surveyNodes(wiring, state.Topology.Slots, report.Responding)

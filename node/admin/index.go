@@ -105,7 +105,7 @@ func sampler(check func(name string) error, addsUnique bool) func(*bus.Wiring, [
 		began, rested := time.Now(), time.Now()
 		yield := func() {
 			if worked := time.Since(rested); worked >= sampleStep && time.Since(began) < samplePacedFor {
-				time.Sleep(max(worked, bus.BulkPause(&wiring.Node, worked)))
+				time.Sleep(max(worked, bus.BulkPause(bus.ReadOnly(wiring.CPU), worked)))
 				rested = time.Now()
 			}
 		}

@@ -26,7 +26,7 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 			"a retry on another node"}
 	}
 
-	state := withTopology(&wiring.Node, report.State)
+	state := withTopology(wiring, report.State)
 	moves := shard.Moves(&state.Topology, state.Views)
 	nodes := describeNodes(&state, shard.Outcome(state.Topology))
 	if nodes.Operation == nil {
@@ -52,11 +52,11 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 // withTopology returns state with its topology filled in. A cluster whose nodes have never changed stores no topology,
 // so in that case it is derived from this node's settings. So are the addresses of a copy, whose first change therefore
 // replaces all inherited ones at once (rule R103).
-func withTopology(node *bus.Node, state views.State) views.State {
-	state.Topology.Roster = shard.Disinherit(state.Topology.Roster, *node.OwnSince.Load(), node.Configured)
+func withTopology(wiring *bus.Wiring, state views.State) views.State {
+	state.Topology.Roster = shard.Disinherit(state.Topology.Roster, *wiring.Membership.OwnSince.Load(), wiring.Configured)
 	if state.Topology.Revision == 0 {
 		zones := state.Topology.Zones
-		state.Topology = shard.FoundingTopology(node.Layout, node.Founders)
+		state.Topology = shard.FoundingTopology(wiring.Layout, wiring.Founders)
 		state.Topology.Zones = zones
 	}
 
@@ -68,7 +68,7 @@ func withTopology(node *bus.Node, state views.State) views.State {
 func connectedNodes(wiring *bus.Wiring) []bool {
 	up := make([]bool, shard.MaxNodes)
 	for node := range up {
-		up[node] = node == wiring.Self || bus.Connected(&wiring.Peers, node)
+		up[node] = node == wiring.Self || bus.Connected(wiring.Links, node)
 	}
 
 	return up

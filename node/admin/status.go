@@ -28,7 +28,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	s.Nodes = len(s.Ring)
 	s.TLS = describeTLS(node)
 	s.Served = served
-	s.Witness = status.Witnessing(node, &wiring.Replicas)
+	s.Witness = status.Witnessing(wiring)
 	addReplicaCounts(&s, replicas, node.Self)
 	addConnections(&s, wiring)
 
@@ -40,14 +40,14 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	}
 
 	if !node.Started { // the loops that the remaining sections come from are not running
-		health := status.Starting(node)
+		health := status.Starting(wiring)
 		s.Cause = new(readiness.CauseOf(health))
 		s.Checks = status.CheckResults(readiness.NodeChecks(health))
 		return s
 	}
 
 	views := bus.InspectViews(&wiring.Peers)
-	health := status.Node(node, &wiring.Storage, &wiring.Peers, replicas, views)
+	health := status.Node(node, status.WireReadiness(wiring), replicas, views)
 	checks := readiness.NodeChecks(health)
 	s.Ready = readiness.Ready(checks)
 	s.Cause = new(readiness.CauseOf(health))
@@ -55,14 +55,14 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 
 	s.Removed = new(hasLeft(wiring))
 	s.Repairs = new(len(status.Repairs(node, replicas)))
-	s.OneReplica = new(bus.QueryOneReplica(node))
-	addMembership(&s, node, &views)
+	s.OneReplica = new(bus.Query(wiring.OneReplica))
+	addMembership(&s, wiring, &views)
 	if hasZones := views.State.Topology.Zones != nil; hasZones && views.Learnt {
-		s.Placement = new(describePlacement(withTopology(node, views.State)))
+		s.Placement = new(describePlacement(withTopology(wiring, views.State)))
 	}
 
 	s.Disk = status.QueryDisk(&wiring.Storage)
-	s.Room = new(bus.Room(&wiring.Storage))
+	s.Room = new(bus.Room(wiring.DB, wiring.Reclaimable))
 	addStoredData(&s, wiring)
 	addLoad(&s, wiring)
 
@@ -174,14 +174,15 @@ func addConnections(s *textapi.Status, wiring *bus.Wiring) {
 }
 
 // addMembership adds the state of Raft, and the nodes that are left out or being healed.
-func addMembership(s *textapi.Status, node *bus.Node, views *bus.ViewsReport) {
+func addMembership(s *textapi.Status, wiring *bus.Wiring, views *bus.ViewsReport) {
+	node := &wiring.Node
 	s.Raft = &textapi.Raft{
 		Leader: bus.NodeName(node, shard.NodeOf(views.Lead)),
 		Term:   views.Term,
 		Index:  views.State.Index,
 		Silent: views.Unhealthy,
 	}
-	s.Healing = *node.Healing.Load()
+	s.Healing = *wiring.Healing.Load()
 
 	if node.Handshake.LeftOut { // its cluster state predates the recovery, so it knows only about itself
 		s.LeftOut = []string{node.Config.Name}

@@ -75,7 +75,7 @@ func startWithEverySection(t *testing.T, w *bus.Wiring) {
 	w.Config.EventRetention = "24h"
 	w.Retention = space.Retention{For: int64(24 * time.Hour), MaxBytes: 1 << 20}
 	w.EventLogs.Store(&[]bus.EventLog{{Bytes: 100}, {Bytes: 20}})
-	w.Origin.Store(&bus.Origin{Incarnation: [16]byte{1, 2, 3}, Recovered: 4})
+	w.Cluster.Origin.Store(&bus.Origin{Incarnation: [16]byte{1, 2, 3}, Recovered: 4})
 	w.Standstill.Store(&lease.Leap{At: host.Clock(), By: int64(400 * time.Millisecond)})
 	w.FormerStores.Store(&[]string{"/data/former"})
 	w.Aside.Store(&[]store.AsideCopy{
@@ -89,7 +89,7 @@ func startWithEverySection(t *testing.T, w *bus.Wiring) {
 
 	state := views.State{Index: 12, Members: []uint64{w.Member, 8, shard.PlaceholderMember(2, 4)}}
 	state.Topology.Zones = shard.Zones{"west", "east", "north"}
-	w.State.Store(&state)
+	w.Cluster.State.Store(&state)
 	start(w, bus.ViewsReport{State: state, Learnt: true, Lead: shard.PlaceholderMember(1, 4), Term: 3})
 }
 

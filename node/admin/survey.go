@@ -14,7 +14,7 @@ import (
 // healingSurvey is what the nodes that respond have reported.
 type healingSurvey struct {
 	healing.Survey
-	pressed  []int                 // see bus.Node.Pressed
+	pressed  []int                 // see bus.Reports.Pressed
 	progress []healing.Progress    // by shard
 	errs     [shard.MaxNodes]error // by node: why its report, with the sizes of its shards, is missing
 }
@@ -73,7 +73,7 @@ func queryNode(wiring *bus.Wiring, slot shard.Slot, report *nodeReport, done fun
 		return
 	}
 
-	report.status.Room = new(bus.Room(&wiring.Storage))
+	report.status.Room = new(bus.Room(wiring.DB, wiring.Reclaimable))
 	report.status.Witness.Pressed = *wiring.Pressed.Load()
 	report.replicas = withSizes(wiring.DB, status.Replicas(&wiring.Node, &wiring.Replicas))
 }

@@ -20,6 +20,20 @@ type Clients struct {
 	LongResponses chan struct{} // semaphore: running text commands whose response may be long
 }
 
+func newClients(bufferedMB uint64) Clients {
+	half := bufferedMB << 20 / 2 // list pages and all other responses each get half of --buffered-mb
+
+	return Clients{
+		ViewSubscriptions: make(chan ViewSubscription, 64),
+		ConnEvents:        make(chan ConnEvent, 64),
+		ConnStats:         make(chan chan<- ConnStats),
+		Scans:             make(chan struct{}, maxScans),
+		Pages:             make(chan struct{}, max(1, half/MaxPageBytes)),
+		Buffered:          make(chan struct{}, max(1, half/BufferUnit)),
+		LongResponses:     make(chan struct{}, maxLongResponses),
+	}
+}
+
 const (
 	maxScans         = 8 // pages read from RocksDB concurrently
 	maxLongResponses = 4 // concurrent text commands with long responses

@@ -1,6 +1,21 @@
 // Package bus declares the channels between a node's loops, the messages on them, and the functions that send the
-// messages or convert them to and from frames. The packages that run loops communicate through it, and a loop takes
-// only the parts of [Wiring] that it uses. Its only loop is [RunWatch], which passes on the events of all others.
+// messages or convert them to and from frames. The packages that run loops communicate through it. Its only loop is
+// [RunWatch], which passes on the events of all others.
+//
+// # What a loop takes
+//
+// Most loops take [Node], which they can only read, and [Replicas], to reach any replica. Everything else that a loop
+// uses is a parameter or, if there would be many, a field of a struct in the loop's package, such as disk.WALWiring.
+// The types show the direction:
+//
+//	<-chan T            the loop receives
+//	chan<- T            the loop sends
+//	chan T              the loop sends, and may first take back a value that is still unread; see [Replace]
+//	Latest[T]           the loop reads what another publishes
+//	*atomic.Pointer[T]  the loop publishes
+//
+// The whole [Wiring] goes only to code that deals with most loops: start-up and the handover before a stop, accepted
+// connections, whose requests may be for any loop, and the status report, including healing, which surveys it.
 //
 // # Channels
 //

@@ -62,6 +62,7 @@ type Storage struct {
 
 	IndexUpdates chan IndexUpdate
 	IndexLookups chan IndexLookup
+	Sweeps       chan SweepRequest
 	Purges       Purges
 	WALHolds     chan WALHold // tells the pruning loop which WAL segments running repairs still need
 	// FlushWanted has one slot. It tells the WAL loop that the disk is short of room, and that a flush would allow more
@@ -76,24 +77,74 @@ type Storage struct {
 	Aside *atomic.Pointer[[]store.AsideCopy]
 	// FormerStores has the paths of the whole stores that are set aside, which only an operator deletes.
 	FormerStores *atomic.Pointer[[]string]
+	Reclaimable  Reclaimable
 }
 
-// Room returns how many more bytes a witness's suffixes or a staged snapshot may take; see space.Room. The WAL that is
-// kept for repairs counts as free, because it yields to them. Room asks the file system, so it may block.
-func Room(storage *Storage) int64 {
-	free, total := store.DiskSpace(storage.DB)
-	return RoomOf(storage, free, total)
+func newStorage(shards int) Storage {
+	s := Storage{
+		Waited:         make(chan struct{}, 1),
+		Flushing:       make(chan struct{}, 1),
+		Corruption:     make(chan CorruptionReport, shards+1),
+		Disk:           make(chan []store.Part, 2*replica.MaxPending*shards),
+		Fetches:        make(chan []Fetch, 64),
+		Measure:        make(chan int, shards),
+		Measured:       published(&map[uint32]shard.KnownCopy{}),
+		MeasureStore:   make(chan string, 16),
+		MeasuredStores: published(&map[string]textapi.Store{}),
+		RocksDB:        make(chan RocksDBWork, RocksDBQueueSize),
+		Priority:       make(chan int, 1<<10),
+		Written:        make(chan []StoredPosition, 1),
+		Flushed:        make(chan Flush, 1),
+		RocksDBFailed:  make(chan error, 1),
+		Synced:         make(chan wal.SyncNote, 1),
+		Wrote:          make(chan struct{}, 1),
+		ClosedSegments: make(chan Segment, 1<<10),
+		DiskHealth:     make(chan DiskReport, 64),
+		Probes:         make(chan chan<- struct{}, shard.MaxNodes),
+		PeerFaster:     make(chan struct{}, 1),
+		DiskStats:      make(chan chan<- DiskStats),
+		SnapshotStarts: make(chan SnapshotStart),
+		MayStage:       make(chan struct{}),
+		MayOverlap:     make(chan struct{}),
+		MayBeSparse:    make(chan struct{}),
+		IndexUpdates:   make(chan IndexUpdate, 1<<10),
+		IndexLookups:   make(chan IndexLookup),
+		Sweeps:         make(chan SweepRequest),
+		Purges:         NewPurges(),
+		WALHolds:       make(chan WALHold, shard.MaxNodes),
+		FlushWanted:    make(chan struct{}, 1),
+		OptionalWAL:    published(new(uint64)),
+		SurplusWAL:     published(new(int64)),
+		Aside:          published(new([]store.AsideCopy)),
+		FormerStores:   published(new([]string)),
+	}
+	s.Reclaimable = Reclaimable{aside: ReadOnly(s.Aside), optionalWAL: ReadOnly(s.OptionalWAL)}
+
+	return s
+}
+
+// Reclaimable tells Room what the pruning loop would give up: Storage.Aside and Storage.OptionalWAL.
+type Reclaimable struct {
+	aside       Latest[[]store.AsideCopy]
+	optionalWAL Latest[uint64]
+}
+
+// Room returns how many more bytes a witness's suffixes or a staged snapshot may take; see space.Room. Whatever is
+// reclaimable counts as free, because it yields to them. Room asks the file system, so it may block.
+func Room(db store.DB, reclaimable Reclaimable) int64 {
+	free, total := store.DiskSpace(db)
+	return RoomOf(reclaimable, free, total)
 }
 
 // RoomOf is like Room, given the free and the total bytes of the disk.
-func RoomOf(storage *Storage, free, total uint64) int64 {
-	for _, c := range *storage.Aside.Load() {
+func RoomOf(reclaimable Reclaimable, free, total uint64) int64 {
+	for _, c := range *reclaimable.aside.Load() {
 		if !c.LostWrites {
 			free += uint64(c.Bytes)
 		}
 	}
 
-	return space.Room(free+*storage.OptionalWAL.Load(), total)
+	return space.Room(free+*reclaimable.optionalWAL.Load(), total)
 }
 
 // Flush reports that RocksDB has flushed its memtables to files.
@@ -134,17 +185,17 @@ type RocksDBPause struct {
 }
 
 // AwaitRocksDB sends work to the RocksDB loop and waits for the result. The loop first applies all queued writes.
-func AwaitRocksDB(storage *Storage, work RocksDBWork) error {
+func AwaitRocksDB(queue chan<- RocksDBWork, work RocksDBWork) error {
 	done := make(chan error, 1)
 	work.Done = done
-	storage.RocksDB <- work
+	queue <- work
 
 	return <-done
 }
 
 // PrioritizeShard asks for a shard's queued writes to be applied to RocksDB next.
-func PrioritizeShard(storage *Storage, s int) {
-	Offer(storage.Priority, s) // if the queue is full, the RocksDB loop applies the writes after its usual delay
+func PrioritizeShard(priority chan<- int, s int) {
+	Offer(priority, s) // if the queue is full, the RocksDB loop applies the writes after its usual delay
 }
 
 // CorruptionReport reports that a replica is corrupt or, if Dropped is set, that it was deleted together with its
@@ -229,6 +280,12 @@ type DiskStats struct {
 	Blocked          time.Duration // how long requests have waited for the write in flight
 }
 
+// SweepRequest asks for the stale reservations of a shard to be deleted now. Done needs a buffer of one.
+type SweepRequest struct {
+	Shard int
+	Done  chan<- error
+}
+
 // Purges holds the channels of the loops that take part in a purge, which erases deleted users from the node's files.
 // Each reply channel that is sent on them must have a buffer of one.
 type Purges struct {
@@ -271,8 +328,8 @@ func QueryPurgeStatus(storage *Storage) textapi.PurgeStatus {
 // SealWAL closes the current WAL segment, waits until RocksDB has flushed all of it, and returns the segment's number.
 // That segment and all earlier ones will then be deleted: their files are not reused, and they are not kept to catch up
 // a backup that is down. An error means that the spare segment (an old file kept for reuse) could not be removed.
-func SealWAL(storage *Storage) (uint64, error) {
-	err := Query(storage.Purges.Retire)
+func SealWAL(retire chan<- chan<- error, seal chan<- chan<- uint64) (uint64, error) {
+	err := Query(retire)
 
-	return Query(storage.Purges.Seal), err
+	return Query(seal), err
 }

@@ -19,7 +19,7 @@ var errNotPeer = errors.New("the process at its address is not that member of th
 // QueryPeer returns a peer's response to STATUS. Unless shards is nil, it also decodes the response to SHARDS into it.
 func QueryPeer(wiring *Wiring, slot shard.Slot, shards any) (textapi.Status, error) {
 	route := peer.RouteTo(wiring.Book, slot)
-	timeout := textTimeout + Allow(&wiring.Peers, 1, 0)
+	timeout := textTimeout + Allow(ReadOnly(wiring.Leases.Lag), 1, 0)
 	conn := peer.Reach(route.Names, timeout, slot.Name, wiring.Certs)
 	if conn.Err != nil {
 		peer.RouteFailed(wiring.Book, route)

@@ -72,12 +72,12 @@ type lostEvent struct {
 }
 
 // Publish queues events. A slow subscriber cannot delay it, because RunWatch waits for nobody.
-func Publish(hub *WatchHub, events ...WatchEvent) { hub.Published <- events }
+func Publish(to chan<- []WatchEvent, events ...WatchEvent) { to <- events }
 
 // PublishWrites publishes an event for each write that fx, a replica.Persist effect, stores. It does nothing for other
 // effects, or if no subscriber wants writes.
-func PublishWrites(hub *WatchHub, s int, fx *replica.Effect) {
-	if fx.Kind != replica.Persist || !*hub.WantsWrites.Load() {
+func PublishWrites(to chan<- []WatchEvent, wanted Latest[bool], s int, fx *replica.Effect) {
+	if fx.Kind != replica.Persist || !*wanted.Load() {
 		return
 	}
 
@@ -90,7 +90,7 @@ func PublishWrites(hub *WatchHub, s int, fx *replica.Effect) {
 		}
 	}
 
-	Publish(hub, events...)
+	Publish(to, events...)
 }
 
 // RunWatch distributes events and never blocks on a subscriber. A subscriber that is too slow, or exceeds the rate

@@ -30,7 +30,7 @@ func isExclusive(w *walLoop) bool {
 		}
 	}
 
-	return !wal.StateOf(w.log).Direct || !host.IsClosed(w.storage.MayOverlap)
+	return !wal.StateOf(w.log).Direct || !host.IsClosed(w.wiring.MayOverlap)
 }
 
 // startCommit starts to write w.batch, and empties the group.
@@ -69,7 +69,7 @@ func drainCommits(w *walLoop) error {
 		return err
 	}
 	if w.turn.Blocking > 0 { // the writes that have arrived meanwhile need not wait for yet another sync
-		w.group = collectGroup(w.group, w.storage.Disk)
+		w.group = collectGroup(w.group, w.wiring.Disk)
 	}
 
 	return nil
@@ -105,7 +105,7 @@ func awaitCommits(w *walLoop, until commitGoal) error {
 		for range stored {
 			// Only an exclusive write needs its batch here, so w.batch has not been reused.
 			c := w.commits[0]
-			if err := sendToRocksDB(w.storage, c.group, w.batch, c.note.Sequence); err != nil {
+			if err := sendToRocksDB(w.wiring, c.group, w.batch, c.note.Sequence); err != nil {
 				return err
 			}
 
@@ -113,12 +113,12 @@ func awaitCommits(w *walLoop, until commitGoal) error {
 			// position from before the wipe must not arrive after it.
 			now := host.Clock()
 			positions := storedPositions(c.group)
-			unreported, _ := bus.Poll(w.storage.Written)
+			unreported, _ := bus.Poll(w.wiring.Written)
 			notifyReplicas(w.replicas, append(unreported, positions...))
 
 			report := finishCommit(w, positions, now)
-			w.flush = flushIfDue(w.storage, w.flush, c.note.Sequence, now)
-			w.storage.DiskHealth <- report
+			w.flush = flushIfDue(w.wiring, w.flush, c.note.Sequence, now)
+			w.wiring.DiskHealth <- report
 		}
 	}
 }
@@ -131,7 +131,7 @@ func finishCommit(w *walLoop, positions []bus.StoredPosition, now int64) bus.Dis
 	w.synced = c.note
 	report := bus.DiskReport{Took: now - c.turn.Began, Bytes: c.bytes}
 
-	w.storage.IndexUpdates <- bus.IndexUpdate{Sequence: c.note.Sequence, Positions: positions}
+	w.wiring.IndexUpdates <- bus.IndexUpdate{Sequence: c.note.Sequence, Positions: positions}
 	for i := range c.group {
 		report.Entries += c.group[i].Entries
 		if c.group[i].Entries > 0 || c.group[i].Suffix.End > 0 {
@@ -140,9 +140,9 @@ func finishCommit(w *walLoop, positions []bus.StoredPosition, now int64) bus.Dis
 		bus.Offer(c.group[i].Done, struct{}{}) // Done is mostly nil: few parts have a waiter
 	}
 	if len(positions) > 0 {
-		bus.Offer(w.storage.Wrote, struct{}{})
+		bus.Offer(w.wiring.Wrote, struct{}{})
 	}
-	bus.Replace(w.storage.Synced, w.synced)
+	bus.Replace(w.wiring.Synced, w.synced)
 
 	if w.flush.bytes == 0 {
 		w.flush.firstWrite = now
@@ -180,12 +180,12 @@ func needsRocksDB(group []store.Part) bool {
 
 // sendToRocksDB passes a committed group to the RocksDB loop. It normally returns immediately, but waits until RocksDB
 // has the group if some part requires that (AtOnce).
-func sendToRocksDB(storage *bus.Storage, group []store.Part, batch []byte, sequence uint64) error {
+func sendToRocksDB(wiring *WALWiring, group []store.Part, batch []byte, sequence uint64) error {
 	if needsRocksDB(group) {
-		return bus.AwaitRocksDB(storage, bus.RocksDBWork{Batch: batch})
+		return bus.AwaitRocksDB(wiring.RocksDB, bus.RocksDBWork{Batch: batch})
 	}
 
-	storage.RocksDB <- bus.RocksDBWork{Parts: group, Sequence: sequence}
+	wiring.RocksDB <- bus.RocksDBWork{Parts: group, Sequence: sequence}
 
 	return nil
 }

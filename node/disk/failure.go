@@ -14,22 +14,22 @@ import (
 // because an unknown portion of the failed write may be on disk. Neither it nor any later write was acknowledged, and
 // reads continue. Once the disk accepts writes again, the process re-executes itself, which waits for the threads that
 // are still writing, and replays the WAL. synced identifies the last batch that was committed.
-func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.Storage, synced wal.SyncNote,
+func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, wiring *WALWiring, synced wal.SyncNote,
 	cause error) {
 	node.Log.Error("a write failed; serving only reads until the disk accepts writes again, then restarting",
 		"error", cause)
 
-	for s, mark := range store.Suspects(storage.DB, node.Member, cause) {
+	for s, mark := range store.Suspects(wiring.DB, node.Member, cause) {
 		node.Log.Error("the data of a shard is damaged; it will be rebuilt from an intact replica after the restart",
 			"shard", s)
 
 		saved := make(chan bus.MarksSaved, 1)
-		storage.Corruption <- bus.CorruptionReport{Shard: s, Mark: mark, Done: saved}
+		wiring.Corruption <- bus.CorruptionReport{Shard: s, Mark: mark, Done: saved}
 		<-saved
 	}
 
 	for err := cause; err != nil; {
-		publishDiskError(replicas, storage, fmt.Sprintf("%v: %v", store.ErrFull, cause))
+		publishDiskError(replicas, wiring, fmt.Sprintf("%v: %v", store.ErrFull, cause))
 		time.Sleep(bus.DiskRetryInterval)
 
 		err = store.CheckSpace(node.Config.Data, store.Reserve)
@@ -53,8 +53,8 @@ func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, storage *bus.St
 
 // publishDiskError tells RunHealth and all replica loops why the disk rejects writes. An empty reason means that the
 // disk accepts writes again. RunHealth suspends the node's leases for as long as writes are rejected.
-func publishDiskError(replicas *bus.Replicas, storage *bus.Storage, reason string) {
-	storage.DiskHealth <- bus.DiskReport{FullChanged: true, Full: reason}
+func publishDiskError(replicas *bus.Replicas, wiring *WALWiring, reason string) {
+	wiring.DiskHealth <- bus.DiskReport{FullChanged: true, Full: reason}
 
 	for _, loop := range replicas.Loops {
 		bus.Replace(loop.DiskError, reason)

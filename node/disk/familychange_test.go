@@ -27,8 +27,8 @@ func startDisk(t *testing.T, w *bus.Wiring) <-chan []bus.StoredPosition {
 	w.ByShard = slices.Repeat(w.Loops, w.Layout.Shards)
 	w.Marks = map[int]shard.Mark{}
 
-	go RunWAL(&w.Node, &w.Replicas, &w.Storage, nodetest.BeginWAL(t, w))
-	go RunRocksDB(&w.Storage)
+	go RunWAL(&w.Node, &w.Replicas, WireWAL(w), nodetest.BeginWAL(t, w))
+	go RunRocksDB(WireRocksDB(w))
 
 	return loop.Stored
 }
@@ -92,7 +92,7 @@ func TestOtherShardsAreWrittenDuringADrop(t *testing.T) {
 		}
 	}
 
-	go RunCorruptionMarks(&w.Node, &w.Storage)
+	go RunCorruptionMarks(&w.Node, w.DB, w.Marks, w.Corruption)
 	if got := awaitReports(t, stored, 3); got != "0:wiped 0:1 3:wiped" {
 		t.Fatalf("after the drop: got %q", got)
 	}
@@ -108,7 +108,7 @@ func TestOtherShardsAreWrittenDuringADrop(t *testing.T) {
 func TestFirstPartCreatesTheFamily(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	stored := startDisk(t, w)
-	go RunCorruptionMarks(&w.Node, &w.Storage)
+	go RunCorruptionMarks(&w.Node, w.DB, w.Marks, w.Corruption)
 	if err := store.PutLocal(w.DB, store.GraceKey, []byte("kept")); err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +130,7 @@ func TestDropFreesTheFilesAndLogsOnlyDamage(t *testing.T) {
 	var log bytes.Buffer
 	w.Log = slog.New(slog.NewTextHandler(&log, nil))
 	stored := startDisk(t, w)
-	go RunCorruptionMarks(&w.Node, &w.Storage)
+	go RunCorruptionMarks(&w.Node, w.DB, w.Marks, w.Corruption)
 
 	w.Disk <- []store.Part{writePart(w.DB, 0, 1)}
 	awaitReports(t, stored, 1)
@@ -174,7 +174,7 @@ func TestDropFreesTheFilesAndLogsOnlyDamage(t *testing.T) {
 func TestAStagedCopyIsFilledBesideTheOldOne(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	stored := startDisk(t, w)
-	go RunCorruptionMarks(&w.Node, &w.Storage)
+	go RunCorruptionMarks(&w.Node, w.DB, w.Marks, w.Corruption)
 
 	stage := store.Part{Change: store.StageCopy}
 	chunk := func(lsn uint64) store.Part {
@@ -235,7 +235,7 @@ func TestAReplicaIsFilledBesideASuffix(t *testing.T) {
 func TestLostWritesAreDroppedOnlyOnceTheyAreSetAside(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	stored := startDisk(t, w)
-	go RunCorruptionMarks(&w.Node, &w.Storage)
+	go RunCorruptionMarks(&w.Node, w.DB, w.Marks, w.Corruption)
 	w.Disk <- []store.Part{writePart(w.DB, 0, 1)}
 	awaitReports(t, stored, 1)
 
@@ -245,7 +245,7 @@ func TestLostWritesAreDroppedOnlyOnceTheyAreSetAside(t *testing.T) {
 	if err := os.Rename(current, current+".hidden"); err != nil {
 		t.Fatal(err)
 	}
-	changeFamily(&w.Node, &w.Storage, part, done)
+	changeFamily(&w.Node, WireWAL(w), part, done)
 	if err := <-done; err == nil {
 		t.Fatal("the copy was dropped although it could not be set aside")
 	}
@@ -258,7 +258,7 @@ func TestLostWritesAreDroppedOnlyOnceTheyAreSetAside(t *testing.T) {
 	if aside := *w.Aside.Load(); len(aside) != 1 || !aside[0].LostWrites {
 		t.Errorf("got the dropped copies %+v, want one with lost writes", aside)
 	}
-	if got, want := bus.RoomOf(&w.Storage, 1<<30, 1<<31), space.Room(1<<30, 1<<31); got != want {
+	if got, want := bus.RoomOf(w.Reclaimable, 1<<30, 1<<31), space.Room(1<<30, 1<<31); got != want {
 		t.Errorf("got %d bytes of room, want %d: the copy never yields", got, want)
 	}
 }

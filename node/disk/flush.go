@@ -36,19 +36,19 @@ func advanceFlush(w *walLoop, work *walWork) {
 		w.sealing.flushed = w.flush.last.Sequence >= w.sealing.sequence
 
 	case work.flushWanted:
-		if free, _ := store.DiskSpace(w.storage.DB); !w.flush.freeing && flushFits(w.flush, free) {
+		if free, _ := store.DiskSpace(w.wiring.DB); !w.flush.freeing && flushFits(w.flush, free) {
 			w.flush.freeing = true
 			w.flush.due = true
-			w.flush = flushIfDue(w.storage, w.flush, w.synced.Sequence, work.began)
+			w.flush = flushIfDue(w.wiring, w.flush, w.synced.Sequence, work.began)
 		}
 
 	case work.tick:
-		w.flush = flushIfDue(w.storage, w.flush, w.synced.Sequence, work.began)
+		w.flush = flushIfDue(w.wiring, w.flush, w.synced.Sequence, work.began)
 	}
 }
 
 // flushIfDue asks the RocksDB loop to flush all batches up to sequence, if a flush is due and none is in flight.
-func flushIfDue(storage *bus.Storage, flush flushState, sequence uint64, now int64) flushState {
+func flushIfDue(wiring *WALWiring, flush flushState, sequence uint64, now int64) flushState {
 	stored := flush.last.StoredBytes
 	due := flush.due || space.NeedsFlush(flush.bytes, stored, now-flush.lastWrite) ||
 		space.FlushFreesLog(flush.bytes, stored, now-flush.firstWrite)
@@ -57,7 +57,7 @@ func flushIfDue(storage *bus.Storage, flush flushState, sequence uint64, now int
 		flush.due = false
 		flush.bytes = 0
 		flush.payload = 0
-		storage.RocksDB <- bus.RocksDBWork{Sequence: sequence, Flush: true}
+		wiring.RocksDB <- bus.RocksDBWork{Sequence: sequence, Flush: true}
 	}
 
 	return flush

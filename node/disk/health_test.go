@@ -19,10 +19,8 @@ func monitoredWiring(t *testing.T) (*bus.Wiring, <-chan diskhealth.State) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	w.Config.SlowDisk = 10 * time.Millisecond
 	w.DiskHealth = make(chan bus.DiskReport, 64)
-	w.Views = &bus.ViewService{Unhealthy: make(chan string, 1)}
-	w.Leases = bus.NewLeaseLoop()
 
-	go RunHealth(&w.Node, &w.Storage, &w.Peers)
+	go RunHealth(&w.Node, WireHealth(w))
 	return w, w.Leases.Disk
 }
 
@@ -50,8 +48,8 @@ func expectStalledOnlyAfter(t *testing.T, states <-chan diskhealth.State, reques
 // A hung disk always makes its node unready, but suspends its leases only if a neighbour's disk is faster.
 func TestHungDiskSuspendsLeasesOnlyIfANeighbourIsFaster(t *testing.T) {
 	w, states := monitoredWiring(t)
-	beginTurn(&w.Storage, bus.WALLoop, true)
-	for deadline := time.Now().Add(30 * time.Second); status.DiskHang(&w.Storage) == ""; time.Sleep(10 * time.Millisecond) {
+	beginTurn(w.DiskHealth, bus.WALLoop, true)
+	for deadline := time.Now().Add(30 * time.Second); status.DiskHang(w.DiskStats) == ""; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("the hang is not reported")
 		}
@@ -84,7 +82,7 @@ func TestHangInIdleRotationIsDetected(t *testing.T) {
 
 	w.ClosedSegments = make(chan bus.Segment) // nobody receives, so the WAL loop blocks
 	w.Flushed <- bus.Flush{Sequence: 1}
-	go RunWAL(&w.Node, &w.Replicas, &w.Storage, l)
+	go RunWAL(&w.Node, &w.Replicas, WireWAL(w), l)
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
 		if _, err := os.Stat(wal.SegmentPath(w.Config.Data, 2)); err == nil {
 			break
@@ -100,8 +98,8 @@ func TestHangInIdleRotationIsDetected(t *testing.T) {
 func TestHangInRocksDBLoopIsDetected(t *testing.T) {
 	w, states := monitoredWiring(t)
 	w.RocksDB = make(chan bus.RocksDBWork)
-	go RunRocksDB(&w.Storage)
+	go RunRocksDB(WireRocksDB(w))
 	w.RocksDB <- bus.RocksDBWork{Done: make(chan error)} // nobody receives, so the RocksDB loop blocks
 
-	expectStalledOnlyAfter(t, states, func() { bus.PrioritizeShard(&w.Storage, 0) })
+	expectStalledOnlyAfter(t, states, func() { bus.PrioritizeShard(w.Priority, 0) })
 }

@@ -6,14 +6,15 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard"
 )
 
 // RunCorruptionMarks owns the corruption marks, which record the replicas that are known to be corrupt. It saves every
 // change to a file, so that the marks survive a restart.
-func RunCorruptionMarks(node *bus.Node, storage *bus.Storage) {
-	marks := maps.Clone(storage.Marks)
+func RunCorruptionMarks(node *bus.Node, db store.DB, atStart map[int]shard.Mark, reports <-chan bus.CorruptionReport) {
+	marks := maps.Clone(atStart)
 
-	for report := range storage.Corruption {
+	for report := range reports {
 		previous, wasMarked := marks[report.Shard]
 		isNew := previous.Copy != report.Mark.Copy || previous.Reason == ""
 
@@ -27,11 +28,11 @@ func RunCorruptionMarks(node *bus.Node, storage *bus.Storage) {
 		}
 
 		if changed {
-			err := store.SaveMarks(storage.DB, node.Config.Data, marks)
+			err := store.SaveMarks(db, node.Config.Data, marks)
 			for err != nil {
 				node.Log.Error("cannot save the list of corrupt shards; retrying", "shard", report.Shard, "error", err)
 				time.Sleep(bus.DiskRetryInterval)
-				err = store.SaveMarks(storage.DB, node.Config.Data, marks)
+				err = store.SaveMarks(db, node.Config.Data, marks)
 			}
 		}
 
@@ -43,9 +44,9 @@ func RunCorruptionMarks(node *bus.Node, storage *bus.Storage) {
 
 // clearMark removes the corruption mark of a dropped replica, if it has one. Compactions are disabled while any replica
 // is marked as corrupt, so removing the last mark enables them again.
-func clearMark(node *bus.Node, storage *bus.Storage, s int) error {
+func clearMark(node *bus.Node, wiring *WALWiring, s int) error {
 	done := make(chan bus.MarksSaved, 1)
-	storage.Corruption <- bus.CorruptionReport{Shard: s, Dropped: true, Done: done}
+	wiring.Corruption <- bus.CorruptionReport{Shard: s, Dropped: true, Done: done}
 
 	saved := <-done
 	if !saved.WasMarked {
@@ -57,10 +58,10 @@ func clearMark(node *bus.Node, storage *bus.Storage, s int) error {
 		return nil
 	}
 
-	if storage.Lenient {
-		bus.Offer(node.Restart, "the unreadable files are gone; reopening the store with RocksDB's integrity checks "+
+	if wiring.Lenient {
+		bus.Offer(wiring.Restart, "the unreadable files are gone; reopening the store with RocksDB's integrity checks "+
 			"enabled again")
 	}
 
-	return store.SetCompactions(storage.DB, true)
+	return store.SetCompactions(wiring.DB, true)
 }

@@ -52,11 +52,11 @@ const syncNoteInterval = time.Second
 
 // RunSyncNotes writes a sync note once a second: a small file that records how far the WAL is synced. With it,
 // store.VerifyWAL can detect a WAL that has lost its end. A failed write is ignored, because the next note replaces it.
-func RunSyncNotes(node *bus.Node, storage *bus.Storage) {
+func RunSyncNotes(node *bus.Node, synced <-chan wal.SyncNote) {
 	slot := int64(0) // the file has two slots, used alternately so that a torn write leaves the previous note intact
 
 	for range time.Tick(syncNoteInterval) {
-		if note, isNew := bus.Poll(storage.Synced); isNew && wal.WriteSyncNote(node.Config.Data, note, slot) == nil {
+		if note, isNew := bus.Poll(synced); isNew && wal.WriteSyncNote(node.Config.Data, note, slot) == nil {
 			slot = 1 - slot
 		}
 	}

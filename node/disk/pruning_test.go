@@ -90,7 +90,7 @@ func TestAShortageFlushesTheSegmentsThatCouldYield(t *testing.T) {
 	stored := startDisk(t, w)
 	old := []bus.Segment{{Last: 1, Bytes: 7, ClosedAt: -space.KeepLogFor}}
 
-	publishOptional(&w.Storage, old, 0, 0)
+	publishOptional(WirePruning(w), old, 0, 0)
 	if got := *w.OptionalWAL.Load(); got != 7 || len(w.FlushWanted) > 0 {
 		t.Fatalf("with room: got %d optional bytes and %d requests to flush, want 7 and 0", got, len(w.FlushWanted))
 	}
@@ -99,7 +99,7 @@ func TestAShortageFlushesTheSegmentsThatCouldYield(t *testing.T) {
 		w.Disk <- []store.Part{writePart(w.DB, 0, lsn)}
 		awaitReports(t, stored, 1)
 		if lsn == 1 {
-			publishOptional(&w.Storage, old, 0, -1)
+			publishOptional(WirePruning(w), old, 0, -1)
 		}
 		if closed, _ := bus.Poll(w.ClosedSegments); closed.Spare == 0 && closed.Flushed > 0 {
 			return

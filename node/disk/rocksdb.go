@@ -23,7 +23,7 @@ const (
 
 // rocksDBLoop is the state of RunRocksDB.
 type rocksDBLoop struct {
-	storage  *bus.Storage
+	wiring   *RocksDBWiring
 	pending  backlog
 	draining bool // the shards in pending.due must be written before any new work is received
 
@@ -44,20 +44,20 @@ type rocksDBLoop struct {
 //
 // After an error, RunRocksDB writes nothing more. RunHealth times everything that this loop does, except waiting for
 // work.
-func RunRocksDB(storage *bus.Storage) {
+func RunRocksDB(wiring *RocksDBWiring) {
 	r := &rocksDBLoop{
-		storage:   storage,
+		wiring:    wiring,
 		pending:   backlog{shards: map[int]shardBacklog{}},
 		flushPoll: time.NewTimer(time.Hour), // each flush resets it
 	}
-	writer, err := store.StartWriter(storage.DB)
+	writer, err := store.StartWriter(wiring.DB)
 	if err != nil {
-		storage.RocksDBFailed <- err
+		wiring.RocksDBFailed <- err
 	}
 
 	for err == nil {
 		work, pollDue := awaitRocksDBWork(r)
-		beginTurn(storage, bus.RocksDBLoop, len(r.pending.priority) > 0)
+		beginTurn(wiring.DiskHealth, bus.RocksDBLoop, len(r.pending.priority) > 0)
 		if pollDue {
 			pollFlush(r)
 		}
@@ -65,19 +65,19 @@ func RunRocksDB(storage *bus.Storage) {
 
 		for err == nil && shouldWrite(r) {
 			// Time each shard separately, so that a long backlog does not look like one slow write.
-			beginTurn(storage, bus.RocksDBLoop, len(r.pending.priority) > 0)
+			beginTurn(wiring.DiskHealth, bus.RocksDBLoop, len(r.pending.priority) > 0)
 
 			switch s, next := takeWrites(r); {
 			case s == flushMarker:
 				r.flushPoll.Reset(flushPollInterval)
-				err = store.Flush(storage.DB, false)
+				err = store.Flush(wiring.DB, false)
 			case next.parts != nil:
-				applied := store.AppliedPart(storage.DB, next.parts, next.sequence)
+				applied := store.AppliedPart(wiring.DB, next.parts, next.sequence)
 
 				var merged []byte
 				merged, err = store.MergeParts(append(next.parts, applied))
 				if err == nil {
-					err = writeShard(storage, writer, merged, lastOfLog(next.parts))
+					err = writeShard(wiring, writer, merged, lastOfLog(next.parts))
 				}
 			}
 			if r.pause != nil {
@@ -91,11 +91,11 @@ func RunRocksDB(storage *bus.Storage) {
 		if work.Done != nil {
 			work.Done <- err
 		} else if err != nil {
-			storage.RocksDBFailed <- err
+			wiring.RocksDBFailed <- err
 		}
 	}
 
-	rejectAllWork(storage, err)
+	rejectAllWork(wiring, err)
 }
 
 // awaitRocksDBWork waits for one event, and adds its writes to the backlog. pollDue means that flushPoll has fired.
@@ -105,11 +105,11 @@ func awaitRocksDBWork(r *rocksDBLoop) (work bus.RocksDBWork, pollDue bool) {
 		r.nextTurn = time.After(turnInterval)
 	}
 
-	r.storage.DiskHealth <- bus.DiskReport{Loop: bus.RocksDBLoop}
+	r.wiring.DiskHealth <- bus.DiskReport{Loop: bus.RocksDBLoop}
 	select {
-	case work = <-r.storage.RocksDB:
+	case work = <-r.wiring.RocksDB:
 		r.pending = addParts(r.pending, work)
-	case s := <-r.storage.Priority:
+	case s := <-r.wiring.Priority:
 		r.pending.priority = append(r.pending.priority, s)
 	case <-r.nextTurn:
 		r.turn = (r.turn + 1) % backlogTurns
@@ -126,12 +126,12 @@ func awaitRocksDBWork(r *rocksDBLoop) (work bus.RocksDBWork, pollDue bool) {
 
 // pollFlush tells the WAL loop if the current flush has ended, and otherwise schedules another check.
 func pollFlush(r *rocksDBLoop) {
-	if !store.Flushed(r.storage.DB) {
+	if !store.Flushed(r.wiring.DB) {
 		r.flushPoll.Reset(flushPollInterval)
 		return
 	}
 
-	r.storage.Flushed <- bus.Flush{Sequence: r.flushing, StoredBytes: store.StoredBytes(r.storage.DB)}
+	r.wiring.Flushed <- bus.Flush{Sequence: r.flushing, StoredBytes: store.StoredBytes(r.wiring.DB)}
 }
 
 // scheduleWrites makes due the writes that work depends on. If they cannot be put off, it waits for a pause to end.
@@ -146,7 +146,7 @@ func scheduleWrites(r *rocksDBLoop, work *bus.RocksDBWork) {
 	if work.Flush {
 		r.pending.due = append(allDue(r.pending), flushMarker)
 		r.flushing = work.Sequence
-		bus.Offer(r.storage.Flushing, struct{}{})
+		bus.Offer(r.wiring.Flushing, struct{}{})
 	}
 
 	if r.draining && r.resume != nil {
@@ -166,7 +166,7 @@ func shouldWrite(r *rocksDBLoop) bool {
 		return true
 	}
 
-	workWaits := len(r.storage.RocksDB) > 0 || len(r.storage.Priority) > 0
+	workWaits := len(r.wiring.RocksDB) > 0 || len(r.wiring.Priority) > 0
 	shardWaits := len(r.pending.due) > 0 || len(r.pending.priority) > 0
 
 	return shardWaits && !workWaits
@@ -179,7 +179,7 @@ func takeWrites(r *rocksDBLoop) (s int, next shardBacklog) {
 		return r.pause.Shard, next
 	}
 
-	r.pending, s, next = takeNext(r.pending, len(r.storage.RocksDB) == 0)
+	r.pending, s, next = takeNext(r.pending, len(r.wiring.RocksDB) == 0)
 
 	return s, next
 }
@@ -202,21 +202,21 @@ func lastOfLog(parts []store.Part) store.Part {
 
 // writeShard writes merged, the combined records of one shard from several WAL batches, to RocksDB. It then reports the
 // LSN of last, the newest of those writes, as written.
-func writeShard(storage *bus.Storage, writer store.Writer, merged []byte, last store.Part) error {
+func writeShard(wiring *RocksDBWiring, writer store.Writer, merged []byte, last store.Part) error {
 	err := store.WriteWith(writer, merged)
 	if err == nil && !last.Raft {
 		position := bus.StoredPosition{Shard: last.Shard, LSN: last.Last, InRocksDB: true, AlreadyReported: true}
-		unreported, _ := bus.Poll(storage.Written)
-		storage.Written <- append(unreported, position)
+		unreported, _ := bus.Poll(wiring.Written)
+		wiring.Written <- append(unreported, position)
 	}
 
 	return err
 }
 
 // rejectAllWork discards all further work, and sends err to whoever waits for it. It never returns.
-func rejectAllWork(storage *bus.Storage, err error) {
+func rejectAllWork(wiring *RocksDBWiring, err error) {
 	for {
-		switch work := <-storage.RocksDB; {
+		switch work := <-wiring.RocksDB; {
 		case work.Done != nil:
 			work.Done <- err
 		case work.Pause != nil:

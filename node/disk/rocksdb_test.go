@@ -11,18 +11,8 @@ import (
 )
 
 // queuedBatches returns a storage whose RocksDB queue has ten batches, each with a write to shards 0 and 2.
-func queuedBatches(t *testing.T) *bus.Storage {
-	s := &bus.Storage{
-		RocksDB:    make(chan bus.RocksDBWork, bus.RocksDBQueueSize),
-		Priority:   make(chan int, 1),
-		Written:    make(chan []bus.StoredPosition, 1),
-		Flushed:    make(chan bus.Flush, 1),
-		DiskHealth: nodetest.DiscardDiskReports(),
-	}
-	var err error
-	if s.DB, err = store.AddFamilies(nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0).DB, []int{0, 2}); err != nil {
-		t.Fatal(err)
-	}
+func queuedBatches(t *testing.T) *bus.Wiring {
+	s := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 2)
 	for lsn := uint64(1); lsn <= 10; lsn++ {
 		work := bus.RocksDBWork{Sequence: lsn}
 		for _, at := range []int{0, 2} {
@@ -37,8 +27,8 @@ func queuedBatches(t *testing.T) *bus.Storage {
 // A shard that a scan waits for is written first, including its writes that were still in the loop's input channel.
 func TestPriorityCoversQueuedBatches(t *testing.T) {
 	s := queuedBatches(t)
-	bus.PrioritizeShard(s, 2)
-	go RunRocksDB(s)
+	bus.PrioritizeShard(s.Priority, 2)
+	go RunRocksDB(WireRocksDB(s))
 
 	first := (<-s.Written)[0]
 	if first.Shard != 2 {
@@ -47,7 +37,7 @@ func TestPriorityCoversQueuedBatches(t *testing.T) {
 	if first.LSN != 10 {
 		t.Errorf("first write: got LSN %d, want 10", first.LSN)
 	}
-	if err := bus.AwaitRocksDB(s, bus.RocksDBWork{}); err != nil {
+	if err := bus.AwaitRocksDB(s.RocksDB, bus.RocksDBWork{}); err != nil {
 		t.Error(err)
 	}
 }
@@ -57,7 +47,7 @@ func TestPriorityCoversQueuedBatches(t *testing.T) {
 func TestFlushCoversTheWholeBacklog(t *testing.T) {
 	s := queuedBatches(t)
 	s.RocksDB <- bus.RocksDBWork{Sequence: 10, Flush: true}
-	go RunRocksDB(s)
+	go RunRocksDB(WireRocksDB(s))
 
 	if flushed := <-s.Flushed; flushed.Sequence != 10 {
 		t.Errorf("got a flush up to batch %d, want 10", flushed.Sequence)

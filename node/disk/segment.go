@@ -22,7 +22,7 @@ func nextSegmentBytes(w *walLoop, filled, now int64) int64 {
 // reportFullSegment tells RunPruning about a segment that had no room for the next batch, and which size of spare file
 // to prepare.
 func reportFullSegment(w *walLoop, closed wal.State, spare, began int64) {
-	w.storage.ClosedSegments <- bus.Segment{
+	w.wiring.ClosedSegments <- bus.Segment{
 		Number:   closed.Segment,
 		Last:     closed.Sequence,
 		Bytes:    closed.Bytes,
@@ -42,7 +42,7 @@ func mustEndEarly(w *walLoop, work *walWork) bool {
 
 	case work.tick:
 		current := wal.StateOf(w.log)
-		oversized := space.LogIsOversized(work.began-w.userWroteAt, current.Bytes+*w.storage.SurplusWAL.Load())
+		oversized := space.LogIsOversized(work.began-w.userWroteAt, current.Bytes+*w.wiring.SurplusWAL.Load())
 		return isSealed(w.sealing) || (oversized && space.EndsSegmentEarly(work.began-w.rotatedAt, current.Outdated))
 
 	default:
@@ -54,7 +54,7 @@ func mustEndEarly(w *walLoop, work *walWork) bool {
 
 // reportEarlyEnd tells RunPruning about a segment that has ended early, and advances what was waiting for that.
 func reportEarlyEnd(w *walLoop, work *walWork, closed wal.State) {
-	w.storage.ClosedSegments <- bus.Segment{
+	w.wiring.ClosedSegments <- bus.Segment{
 		Number:   closed.Segment,
 		Last:     closed.Sequence,
 		Bytes:    closed.Bytes,

@@ -25,7 +25,7 @@ func hasSpace(w *walLoop, now int64) bool {
 	}
 	w.spaceCheckedAt = now
 
-	free, size := store.DiskSpace(w.storage.DB)
+	free, size := store.DiskSpace(w.wiring.DB)
 	w.flush.due = w.flush.due || space.FlushEarly(w.flush.bytes, free, size)
 
 	return true
@@ -44,10 +44,10 @@ func awaitSpace(w *walLoop) bool {
 			w.full = true
 			w.node.Log.Error("writes are waiting for free disk space", "error", err)
 		}
-		publishDiskError(w.replicas, w.storage, err.Error())
+		publishDiskError(w.replicas, w.wiring, err.Error())
 
-		free, _ := store.DiskSpace(w.storage.DB)
-		flushWanted := w.flush.freeing || len(w.storage.FlushWanted) > 0
+		free, _ := store.DiskSpace(w.wiring.DB)
+		flushWanted := w.flush.freeing || len(w.wiring.FlushWanted) > 0
 		if flushWanted && flushFits(w.flush, free) {
 			return false
 		}
@@ -57,7 +57,7 @@ func awaitSpace(w *walLoop) bool {
 	if w.full {
 		w.full = false
 		w.node.Log.Info("disk space is available again; resuming writes")
-		publishDiskError(w.replicas, w.storage, "")
+		publishDiskError(w.replicas, w.wiring, "")
 	}
 
 	return true

@@ -19,10 +19,10 @@ import (
 // A group of writes that wipes a shard is in RocksDB by the time its positions are reported. Raft's writes get no
 // position.
 func TestStoredPositions(t *testing.T) {
-	storage := &bus.Storage{RocksDB: make(chan bus.RocksDBWork, 1)}
+	queue := make(chan bus.RocksDBWork, 1)
 	group := []store.Part{{Shard: 1, Last: 5}, store.WipePart(2, 1), {Raft: true, Last: 9}}
-	go func() { (<-storage.RocksDB).Done <- nil }()
-	if err := sendToRocksDB(storage, group, nil, 0); err != nil {
+	go func() { (<-queue).Done <- nil }()
+	if err := sendToRocksDB(&WALWiring{RocksDB: queue}, group, nil, 0); err != nil {
 		t.Fatal(err)
 	}
 
@@ -52,7 +52,7 @@ func TestFailedIdleRotationClosesNoSegment(t *testing.T) {
 	wiring.Config.Data = filepath.Join(dir, "missing")
 	wiring.ClosedSegments = make(chan bus.Segment, 1)
 	wiring.Flushed <- bus.Flush{Sequence: state.Sequence}
-	err = RunWAL(&wiring.Node, &wiring.Replicas, &wiring.Storage, log)
+	err = RunWAL(&wiring.Node, &wiring.Replicas, WireWAL(wiring), log)
 
 	if !errors.Is(err, fs.ErrExist) {
 		t.Errorf("got the error %v, want that the next segment's name is taken", err)
@@ -67,7 +67,7 @@ func TestLightWritesRarelyStartASegment(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	stored := startDisk(t, w)
-	go RunPruning(&w.Node, &w.Storage, nil, nil)
+	go RunPruning(&w.Node, WirePruning(w), nil)
 
 	const writes = 120 // enough time for a flush, which must not end a segment either
 	for lsn := uint64(1); lsn <= writes; lsn++ {
@@ -104,7 +104,7 @@ func TestTheWALShrinksUnderATrickleAfterABurst(t *testing.T) {
 	t.Parallel()
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	stored := startDisk(t, w)
-	go RunPruning(&w.Node, &w.Storage, nil, nil)
+	go RunPruning(&w.Node, WirePruning(w), nil)
 
 	var lsn uint64
 	write := func(entries uint64) {

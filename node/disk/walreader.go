@@ -57,7 +57,7 @@ type readahead struct {
 // RunWALReader serves requests until the channel is closed. The WAL interleaves the entries of all shards. To avoid
 // reading it once per shard, it makes one sequential read (a pass) for all recently requested shards, and buffers each
 // shard's entries until they are requested.
-func RunWALReader(node *bus.Node, storage *bus.Storage, requests <-chan WALRequest) {
+func RunWALReader(node *bus.Node, db store.DB, lookups chan<- bus.IndexLookup, requests <-chan WALRequest) {
 	var reader wal.Reader
 	defer func() { wal.CloseReader(reader) }()
 
@@ -109,8 +109,8 @@ func RunWALReader(node *bus.Node, storage *bus.Storage, requests <-chan WALReque
 				own.next = request.First
 				wal.CloseReader(reader)
 
-				from := planPass(storage, readaheads, inPass, request.Shard)
-				reader, response.Err = wal.OpenReader(store.ForWAL(storage.DB), from)
+				from := planPass(lookups, readaheads, inPass, request.Shard)
+				reader, response.Err = wal.OpenReader(store.ForWAL(db), from)
 				resetReadaheads(readaheads, inPass, response.Err == nil)
 				if response.Err == nil {
 					continue
@@ -177,7 +177,7 @@ func takeEntries(entries []shard.Entry, ahead readahead, request WALRequest) (
 // planPass plans a new pass over the WAL: it sets inPass for the shards to decode, and returns the batch to start from.
 // The pass includes the requested shard. It also includes other recently requested shards, unless their entries begin
 // much earlier in the WAL.
-func planPass(storage *bus.Storage, readaheads []readahead, inPass []bool, requested int) uint64 {
+func planPass(lookups chan<- bus.IndexLookup, readaheads []readahead, inPass []bool, requested int) uint64 {
 	now := host.Clock()
 
 	starts := make([]uint64, len(readaheads))
@@ -186,7 +186,7 @@ func planPass(storage *bus.Storage, readaheads []readahead, inPass []bool, reque
 		inPass[s] = recent || s == requested
 		if inPass[s] {
 			reply := make(chan uint64, 1)
-			storage.IndexLookups <- bus.IndexLookup{Shard: s, LSN: readaheads[s].next, Reply: reply}
+			lookups <- bus.IndexLookup{Shard: s, LSN: readaheads[s].next, Reply: reply}
 			starts[s] = <-reply
 		}
 	}
@@ -248,12 +248,12 @@ type IndexPoint struct{ lsn, sequence uint64 }
 // RunWALIndex owns the sparse index, which gives the approximate place of each shard's entries in the WAL. Without it,
 // searching the WAL would cost more than the catch-up itself. points is the index built at start-up: for each shard,
 // its points in LSN order.
-func RunWALIndex(storage *bus.Storage, points [][]IndexPoint) {
+func RunWALIndex(updates <-chan bus.IndexUpdate, lookups <-chan bus.IndexLookup, points [][]IndexPoint) {
 	for {
 		select {
-		case update := <-storage.IndexUpdates:
+		case update := <-updates:
 			points = AddIndexPoints(points, update)
-		case lookup := <-storage.IndexLookups:
+		case lookup := <-lookups:
 			lookup.Reply <- sequenceBefore(points[lookup.Shard], lookup.LSN)
 		}
 	}

@@ -32,7 +32,7 @@ func logWiring(t *testing.T, count uint64) *bus.Wiring {
 		points = AddIndexPoints(points, bus.IndexUpdate{Sequence: wal.StateOf(l).Sequence, Positions: stored})
 	}
 	wiring.IndexLookups = make(chan bus.IndexLookup)
-	go RunWALIndex(&wiring.Storage, points)
+	go RunWALIndex(wiring.IndexUpdates, wiring.IndexLookups, points)
 	return wiring
 }
 
@@ -40,7 +40,7 @@ func logWiring(t *testing.T, count uint64) *bus.Wiring {
 func startReader(t *testing.T, count uint64) (*bus.Wiring, chan<- WALRequest) {
 	wiring, requests := logWiring(t, count), make(chan WALRequest, 4)
 	t.Cleanup(func() { close(requests) })
-	go RunWALReader(&wiring.Node, &wiring.Storage, requests)
+	go RunWALReader(&wiring.Node, wiring.DB, wiring.IndexLookups, requests)
 	return wiring, requests
 }
 
@@ -158,10 +158,10 @@ func TestReaderFailsIfTheWALCannotBeOpened(t *testing.T) {
 	behind := bus.IndexUpdate{Sequence: 1000, Positions: []bus.StoredPosition{{Shard: 2, LSN: 800},
 		{Shard: 5, LSN: 800}}}
 	wiring.IndexLookups = make(chan bus.IndexLookup) // for a new index, which points to batches that are not in the WAL
-	go RunWALIndex(&wiring.Storage, AddIndexPoints(make([][]IndexPoint, wiring.Layout.Shards), behind))
+	go RunWALIndex(wiring.IndexUpdates, wiring.IndexLookups, AddIndexPoints(make([][]IndexPoint, wiring.Layout.Shards), behind))
 	requests := make(chan WALRequest, 4)
 	t.Cleanup(func() { close(requests) })
-	go RunWALReader(&wiring.Node, &wiring.Storage, requests)
+	go RunWALReader(&wiring.Node, wiring.DB, wiring.IndexLookups, requests)
 	requests <- WALRequest{Shard: 5, First: 900}
 	for _, s := range []int{2, 5, 2} {
 		found := make(chan WALResponse, 1)

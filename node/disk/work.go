@@ -29,21 +29,21 @@ type walWork struct {
 // are in flight, RunHealth goes on timing the oldest of them.
 func stopTiming(w *walLoop) {
 	w.turn = diskhealth.Turn{}
-	w.storage.DiskHealth <- bus.DiskReport{Turn: oldestTurn(w)}
+	w.wiring.DiskHealth <- bus.DiskReport{Turn: oldestTurn(w)}
 }
 
 // startTiming begins the turn for work, and has RunHealth time it unless that is timing an older write.
 func startTiming(w *walLoop, work *walWork) {
 	w.turn = diskhealth.WatchTurn(diskhealth.Turn{Began: work.began}, work.blocking, work.began)
 	if len(w.commits) == 0 {
-		w.storage.DiskHealth <- bus.DiskReport{Turn: w.turn}
+		w.wiring.DiskHealth <- bus.DiskReport{Turn: w.turn}
 	}
 }
 
 // awaitWork waits for one event. RunHealth does not time awaitWork, so it must not touch a file.
 func awaitWork(w *walLoop) (work walWork) {
-	storage := w.storage
-	writes, probes := storage.Disk, storage.Probes
+	wiring := w.wiring
+	writes, probes := wiring.Disk, wiring.Probes
 	if w.full { // the group is still waiting for space
 		writes, probes = nil, nil
 	}
@@ -52,23 +52,23 @@ func awaitWork(w *walLoop) (work walWork) {
 	case parts := <-writes:
 		// Yield so that more parts can queue up, and so that connections to peers can send before the disk write
 		// occupies what may be the only CPU.
-		host.LetOthersGo(storage.Disk)
-		w.group = collectGroup(append(w.group, parts...), storage.Disk)
+		host.LetOthersGo(wiring.Disk)
+		w.group = collectGroup(append(w.group, parts...), wiring.Disk)
 		work.blocking = true
 
 	case done := <-probes:
 		// A probe is an empty write that times this disk, when a neighbour reports that its own disk is stalled. The
 		// probe must not count as a waiting request. Otherwise a slow probe would make this node report a stall too,
 		// and two nodes with slow disks would trigger each other's probes forever.
-		w.group = collectGroup(append(w.group, store.ProbePart(done)), storage.Disk)
+		w.group = collectGroup(append(w.group, store.ProbePart(done)), wiring.Disk)
 		work.blocking = len(w.group) > 1
 
 	case w.appended = <-w.appender.Done: // the next awaitCommits handles it
 
 	// Reports of work on RocksDB.
-	case work.written = <-storage.Written:
-	case work.rocksDBErr = <-storage.RocksDBFailed:
-	case w.flush.last = <-storage.Flushed:
+	case work.written = <-wiring.Written:
+	case work.rocksDBErr = <-wiring.RocksDBFailed:
+	case w.flush.last = <-wiring.Flushed:
 		go saveFlush(w.log, w.flush)
 	case work.rocksDBErr = <-w.flush.saved:
 		work.flushed = true
@@ -77,16 +77,16 @@ func awaitWork(w *walLoop) (work walWork) {
 		w.change = familyChange{}
 
 	// Reasons to flush RocksDB, or to end the segment.
-	case work.seal = <-storage.Purges.Seal:
-	case <-storage.FlushWanted:
+	case work.seal = <-wiring.Seal:
+	case <-wiring.FlushWanted:
 		work.flushWanted = true
 	case <-w.ticks:
 		work.tick = true
 	}
 
 	// A write that requests wait for times the disk just as well, so the waiting probes share it.
-	for work.blocking && len(storage.Probes) > 0 {
-		w.group = append(w.group, store.ProbePart(<-storage.Probes))
+	for work.blocking && len(wiring.Probes) > 0 {
+		w.group = append(w.group, store.ProbePart(<-wiring.Probes))
 	}
 	work.began = host.Clock()
 

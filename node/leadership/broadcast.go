@@ -18,7 +18,7 @@ import (
 // RunBroadcast sends the views and the topology (the nodes and the placement of shards) to each gateway when it
 // subscribes, and after every change. It also publishes the changes as WATCH events, and counts the time that shards
 // spend without an in-sync backup.
-func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.State) {
+func RunBroadcast(node *bus.Node, wiring *BroadcastWiring) {
 	var (
 		current    []shard.View
 		latest     *views.State  // nil until the views are known
@@ -30,11 +30,11 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 
 	for {
 		select {
-		case reply := <-node.OneReplica:
+		case reply := <-wiring.OneReplica:
 			counters := shard.OneReplicaAt(oneReplica, host.Clock())
 			reply <- oneReplicaStatus(counters, countingSince)
 
-		case subscription := <-clients.ViewSubscriptions:
+		case subscription := <-wiring.Subscriptions:
 			if subscription.Cancel {
 				delete(subscribers, subscription.Conn)
 				continue
@@ -43,19 +43,19 @@ func RunBroadcast(node *bus.Node, clients *bus.Clients, states <-chan views.Stat
 			subscribers[subscription.Conn] = true
 			sendViews(subscription.Conn, cluster, latest)
 
-		case state := <-states:
+		case state := <-wiring.States:
 			if len(current) == 0 {
 				countingSince = time.Now()
 			}
 			oneReplica = shard.OneReplicaAfter(oneReplica, state.Views, node.Self, host.Clock())
 
-			bus.Publish(&node.Events, viewEvents(node, current, &state)...)
+			bus.Publish(wiring.Events, viewEvents(node, current, &state)...)
 			current = slices.Clone(state.Views)
-			bus.RecordOrigin(node.Origin, state) // a newly joined store learns here which cluster it belongs to
+			bus.RecordOrigin(wiring.Origin, state) // a newly joined store learns here which cluster it belongs to
 
 			var changed *wire.Message
 			if t := state.Topology; t.Revision > 0 && (cluster == nil || t.Revision > cluster.Revision) {
-				t.Roster = shard.Disinherit(t.Roster, *node.OwnSince.Load(), nil)
+				t.Roster = shard.Disinherit(t.Roster, *wiring.OwnSince.Load(), nil)
 				cluster = peer.ClusterFrame(&t)
 				changed = cluster
 			}

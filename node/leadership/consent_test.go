@@ -14,7 +14,7 @@ import (
 func TestLeavingNodeConsentsOnceItsCopiesAreGone(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	slots := []shard.Slot{{Status: shard.SlotLeaving}, {Status: shard.SlotActive}, {Status: shard.SlotActive}}
-	w.State.Store(&views.State{Index: 7, Members: []uint64{1, 2, 3}, Views: []shard.View{{Leader: 1, Backup: 2}},
+	w.Cluster.State.Store(&views.State{Index: 7, Members: []uint64{1, 2, 3}, Views: []shard.View{{Leader: 1, Backup: 2}},
 		Topology: shard.Topology{Roster: shard.Roster{Slots: slots}}})
 
 	var info atomic.Pointer[bus.ReplicaInfo]
@@ -26,7 +26,7 @@ func TestLeavingNodeConsentsOnceItsCopiesAreGone(t *testing.T) {
 			reply <- []bus.ReplicaInfo{*info.Load()}
 		}
 	}()
-	go RunConsent(&w.Node, &w.Replicas)
+	go RunConsent(&w.Node, &w.Replicas, w.Consent)
 
 	for name, refusing := range map[string]bus.ReplicaInfo{
 		"a copy":                       {State: replica.State{Log: replica.Log{Submitted: 1}}},

@@ -42,7 +42,7 @@ func HandOver(wiring *bus.Wiring, abort <-chan struct{}) {
 		}
 	}
 
-	close(node.Stopping)
+	close(wiring.Stopping)
 	peers.Leases.Commands <- lease.LeaveAsked
 	reasons, replaced := awaitTransfers(node, loops, peers, abort)
 
@@ -145,7 +145,7 @@ func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers,
 func watchOpening(wiring *bus.Wiring, peer int, slot shard.Slot, done <-chan struct{}) {
 	for ended := false; !ended; ended = host.Await(done, links.MaxRedialDelay) {
 		var status textapi.Status
-		if !bus.Connected(&wiring.Peers, peer) {
+		if !bus.Connected(wiring.Links, peer) {
 			status, _ = bus.QueryPeer(wiring, slot, nil) // a peer that does not respond is not opening
 		}
 		isStuck := status.Cause != nil && *status.Cause != ""
@@ -158,7 +158,7 @@ func contactWith(peers *bus.Peers, peer int, now int64) lease.Contact {
 	opening := peers.Replaying[peer].Load()
 
 	return lease.Contact{
-		Connected: bus.Connected(peers, peer),
+		Connected: bus.Connected(peers.Links, peer),
 		Calls:     calledAt != nil && now-*calledAt < int64(unreachableAfter),
 		Opening:   opening != nil && *opening,
 	}

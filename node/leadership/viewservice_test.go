@@ -21,10 +21,10 @@ func TestStateIsPublishedBeforeItsViews(t *testing.T) {
 	}
 	service.CatchingUp = false
 
-	w.State.Store(&views.State{})
+	w.Cluster.State.Store(&views.State{})
 	w.Views = bus.NewViewService(service)
 	w.Views.States[bus.ForLeases+1] = nil // stops the loop directly after it has told the lease loop
-	go RunViewService(&w.Node, &w.Storage, &w.Peers)
+	go RunViewService(&w.Node, WireViews(w))
 
 	if told := <-w.Views.States[bus.ForLeases]; w.State.Load().Index < told.Index {
 		t.Errorf("the lease loop has state %d, but the replicas would use state %d", told.Index, w.State.Load().Index)

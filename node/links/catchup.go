@@ -20,11 +20,11 @@ const (
 
 // catchUpSession is the state of all catch-ups of one peer. Its times are in ns on the node's clock.
 type catchUpSession struct {
-	node    *bus.Node
-	loops   *bus.Replicas
-	storage *bus.Storage
-	link    *bus.Link
-	peer    int
+	node   *bus.Node
+	loops  *bus.Replicas
+	wiring *CatchUpWiring
+	link   *bus.Link
+	peer   int
 
 	requests      []bus.CatchUp // by shard: the catch-up in progress, if any
 	snapshots     []snapshot    // by shard
@@ -37,12 +37,12 @@ type catchUpSession struct {
 
 // RunCatchUp sends WAL entries or snapshots to a peer. The shards take turns, of one chunk each, and a pause follows
 // each chunk to leave capacity for client requests (rule R17).
-func RunCatchUp(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers, peer int) {
+func RunCatchUp(node *bus.Node, loops *bus.Replicas, wiring *CatchUpWiring, peer int) {
 	c := &catchUpSession{
 		node:      node,
 		loops:     loops,
-		storage:   storage,
-		link:      peers.Links[peer].Load(),
+		wiring:    wiring,
+		link:      wiring.Link,
 		peer:      peer,
 		requests:  make([]bus.CatchUp, node.Layout.Shards),
 		snapshots: make([]snapshot, node.Layout.Shards),
@@ -77,7 +77,7 @@ func RunCatchUp(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 				finishTurn(c, repair, started, 0)
 				continue
 			}
-			snap.bytes = roomNeeded(node, storage.DB, repair.Shard, snap.window)
+			snap.bytes = roomNeeded(node, wiring.DB, repair.Shard, snap.window)
 			snap.cursor, snap.err = store.NewCursor(*snap.scan)
 		}
 
@@ -187,7 +187,7 @@ func readsWAL(fx *replica.Effect) bool { return fx.Kind == replica.SendRepair &&
 func announceRead(c *catchUpSession, s int, first uint64) {
 	if c.reader == nil {
 		c.reader = make(chan disk.WALRequest, bus.CatchUpQueueSize)
-		go disk.RunWALReader(c.node, c.storage, c.reader)
+		go disk.RunWALReader(c.node, c.wiring.DB, c.wiring.IndexLookups, c.reader)
 	}
 	c.reader <- disk.WALRequest{Shard: s, First: first}
 }
@@ -205,11 +205,11 @@ func renewHold(c *catchUpSession, now int64) {
 			hold.Since = min(hold.Since, c.snapshots[s].openedAt-space.KeepLogFor)
 		case readsWAL(fx):
 			reply := make(chan uint64, 1)
-			c.storage.IndexLookups <- bus.IndexLookup{Shard: s, LSN: fx.LSN, Reply: reply}
+			c.wiring.IndexLookups <- bus.IndexLookup{Shard: s, LSN: fx.LSN, Reply: reply}
 			hold.After = min(hold.After, <-reply)
 		}
 	}
 
 	// If the queue is full, the next renewal sends the hold again.
-	bus.Offer(c.storage.WALHolds, bus.WALHold{Peer: c.peer, Hold: hold})
+	bus.Offer(c.wiring.WALHolds, bus.WALHold{Peer: c.peer, Hold: hold})
 }

@@ -23,7 +23,7 @@ func TestOutdatedSnapshotDoesNotDelayOtherShards(t *testing.T) {
 	sendSnapshot := replica.Effect{Kind: replica.SendSnapshot, Stream: 1, Epoch: 1}
 	link.CatchUps <- bus.CatchUp{Shard: outdated, Effect: sendSnapshot}
 	link.CatchUps <- bus.CatchUp{Shard: other, Effect: sendSnapshot}
-	go RunCatchUp(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, peer)
+	go RunCatchUp(&wiring.Node, &wiring.Replicas, WireCatchUp(wiring, peer), peer)
 
 	first := <-loop.Scans
 	first.Opened <- bus.ShardScan{View: shard.View{Epoch: 2}}

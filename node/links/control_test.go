@@ -21,7 +21,7 @@ func TestLeasePingsPassData(t *testing.T) {
 	session := wiring.Leases
 	timeout := time.Minute
 	wiring.Config.PeerTimeout = timeout
-	e := endpoint{node: &wiring.Node, replicas: &wiring.Replicas, peers: &wiring.Peers, link: link, stream: 1,
+	e := endpoint{node: &wiring.Node, replicas: &wiring.Replicas, wiring: Wire(wiring, 0), link: link, stream: 1,
 		route: peer.Route{Name: "db-0"}}
 	var far [2]net.Conn
 	for i, carry := range [...]func(endpoint) error{sendData, sendControl} {

@@ -50,7 +50,7 @@ func TestPauseDoesNotTimeOutConnection(t *testing.T) {
 		raw := lateConn{late: &left, data: frame}
 		in := bufio.NewReader(raw)
 		_, err := awaitFrame(&endpoint{node: &bus.Node{Config: config.Config{PeerTimeout: time.Second}},
-			peers: &bus.Peers{Leases: bus.NewLeaseLoop()}, conn: peer.Conn{Raw: raw, In: in}}, time.Time{})
+			wiring: Wire(nodetest.Unopened(0), 1), conn: peer.Conn{Raw: raw, In: in}}, time.Time{})
 		if alive != (err == nil) || err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("after %d expired deadlines: got error %v, want connection alive: %v", late, err, alive)
 		}
@@ -64,7 +64,7 @@ func TestPauseDoesNotTimeOutConnection(t *testing.T) {
 // A peer whose handshake takes longer than the usual timeout is connected by a later dial (rule R19).
 func TestTimeoutsLengthenTheNextDial(t *testing.T) {
 	e := &endpoint{node: &bus.Node{Config: config.Config{PeerTimeout: 80 * time.Millisecond}},
-		peers: &bus.Peers{Leases: bus.NewLeaseLoop()}}
+		wiring: Wire(nodetest.Unopened(0), 1)}
 
 	if noteTimeout(e, io.EOF); e.futile.Delay != 0 {
 		t.Errorf("a closed connection: got %+v, want no more time", e.futile)
@@ -83,12 +83,12 @@ func TestLossWhileStoppingIsNotAWarning(t *testing.T) {
 	}{{false, io.EOF, "level=WARN"}, {false, errNotYet, "level=DEBUG"}, {true, io.EOF, "level=INFO"}} {
 		logged, raw := bytes.Buffer{}, net.Conn(lateConn{})
 		log := slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelDebug}))
-		node := bus.NewWiring(bus.Node{Log: log, Layout: nodetest.Layout,
-			Members: []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}, Stopping: make(chan struct{})}).Node
+		w := nodetest.Unopened(0)
+		w.Log = log
 		if c.leaving {
-			close(node.Stopping)
+			close(w.Stopping)
 		}
-		closeConn(&endpoint{node: &node, conn: peer.Conn{Raw: raw}, closed: make(chan struct{})}, c.err)
+		closeConn(&endpoint{node: &w.Node, wiring: Wire(w, 1), conn: peer.Conn{Raw: raw}, closed: make(chan struct{})}, c.err)
 		if !strings.Contains(logged.String(), c.want) {
 			t.Errorf("stopping %v, error %v: got log %q, want %s", c.leaving, c.err, logged.String(), c.want)
 		}
@@ -146,8 +146,8 @@ func TestPeerWithAnotherNumberIsNotConnected(t *testing.T) {
 	wiring.Views = &bus.ViewService{Connections: make(chan bus.PeerConnection, 2)}
 	link := bus.NewLink()
 	wiring.Links[1].Store(link)
-	go runData(&wiring.Node, &wiring.Replicas, &wiring.Peers, 1)
-	go runControl(&wiring.Node, &wiring.Peers, 1)
+	go runData(&wiring.Node, &wiring.Replicas, Wire(wiring, 1), 1)
+	go runControl(&wiring.Node, Wire(wiring, 1), 1)
 
 	var conns [2]net.Conn // both loops must have dialled before either learns the new list of nodes
 	for i := range conns {
@@ -192,7 +192,7 @@ func TestConnectionEndsWhenThePeerHasASuccessor(t *testing.T) {
 		"it has just been removed": {views.State{Members: []uint64{1, 0, 3}, Replaced: []uint64{former}}, true},
 		"it has a successor":       {views.State{Members: []uint64{1, successor, 3}, Replaced: []uint64{former}}, false},
 	} {
-		wiring.State.Store(&c.state)
+		wiring.Cluster.State.Store(&c.state)
 		if got := isCurrent(e); got != c.want {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}

@@ -20,13 +20,13 @@ const (
 
 // RunRejections tracks rejected handshakes in both directions, for STATUS. It logs each peer at most once per
 // logInterval, unless the reason changes.
-func RunRejections(node *bus.Node, peers *bus.Peers) {
+func RunRejections(log *slog.Logger, rejected <-chan bus.Rejection, queries <-chan chan<- bus.Rejections) {
 	known := map[string]bus.Rejection{}
 	for {
 		select {
-		case r := <-peers.Rejected:
-			trackRejection(node.Log, known, r)
-		case reply := <-peers.Rejections:
+		case r := <-rejected:
+			trackRejection(log, known, r)
+		case reply := <-queries:
 			reply <- currentRejections(known)
 		}
 	}
@@ -90,15 +90,15 @@ func currentRejections(known map[string]bus.Rejection) bus.Rejections {
 // RecordDial reports the outcome of a dial to RunRejections and to the address book, and adopts the peer's list of
 // nodes if that is newer. It returns the dial's error, which wraps errPeer if the nodes are incompatible. A network
 // error is not a rejection, and is returned unchanged.
-func RecordDial(node *bus.Node, peers *bus.Peers, member peer.Route, conn peer.Conn) error {
+func RecordDial(node *bus.Node, wiring *DialWiring, member peer.Route, conn peer.Conn) error {
 	err := conn.Err
 	if err != nil {
-		peer.RouteFailed(peers.Book, member)
+		peer.RouteFailed(wiring.Book, member)
 	} else {
-		peer.RouteWorked(peers.Book, member)
+		peer.RouteWorked(wiring.Book, member)
 	}
-	if err == nil && bus.SharesRoster(node, &conn.Theirs) {
-		bus.AdoptRoster(node, conn.Theirs.Roster)
+	if err == nil && bus.SharesRoster(node, wiring.Membership, &conn.Theirs) {
+		bus.AdoptRoster(wiring.Membership, conn.Theirs.Roster)
 	}
 
 	var mismatch peer.MisfitError
@@ -107,7 +107,7 @@ func RecordDial(node *bus.Node, peers *bus.Peers, member peer.Route, conn peer.C
 	}
 
 	if mismatch.LeftOutIn > 0 {
-		bus.LeaveOut(node, member.Name, mismatch.LeftOutIn)
+		bus.LeaveOut(node, wiring.Membership, member.Name, mismatch.LeftOutIn)
 	}
 
 	text := mismatch.Text
@@ -115,8 +115,8 @@ func RecordDial(node *bus.Node, peers *bus.Peers, member peer.Route, conn peer.C
 		text = member.Name + " rejected this node: " + text
 	}
 	if err == nil || mismatch.In != "" {
-		bus.RecordRejection(peers, bus.Rejection{Peer: "to node " + member.Name, Mismatch: mismatch.In, Text: text,
-			ByPeer: mismatch.Refused})
+		bus.RecordRejection(wiring.Rejected, bus.Rejection{Peer: "to node " + member.Name, Mismatch: mismatch.In,
+			Text: text, ByPeer: mismatch.Refused})
 	}
 
 	switch {

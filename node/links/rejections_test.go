@@ -29,7 +29,7 @@ func TestRejectionsAreReportedAndBounded(t *testing.T) {
 	members := []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}
 	wiring := bus.NewWiring(bus.Node{Config: config.Config{Name: "db-0"}, Layout: nodetest.Layout, Members: members,
 		Log: slog.New(slog.NewTextHandler(lines, nil))})
-	go RunRejections(&wiring.Node, &wiring.Peers)
+	go RunRejections(wiring.Log, wiring.Rejected, wiring.Rejections)
 	known := bus.Rejections{}
 	query := func() map[string]string {
 		for len(wiring.Rejected) > 0 {
@@ -96,7 +96,7 @@ func TestRecordDial(t *testing.T) {
 		{peer.MisfitError{Text: "too many", Refused: true}, "cannot use the peer: db-0 rejected this node: too many", false,
 			bus.Rejection{}},
 	} {
-		err := RecordDial(&wiring.Node, &wiring.Peers, peer.Route{Name: "db-0", Address: "a:1"}, peer.Conn{Err: c.dialErr})
+		err := RecordDial(&wiring.Node, WireDial(wiring), peer.Route{Name: "db-0", Address: "a:1"}, peer.Conn{Err: c.dialErr})
 		if text := fmt.Sprint(err); (err != nil || c.text != "") && text != c.text {
 			t.Errorf("%v: got %v, want %q", c.dialErr, err, c.text)
 		}

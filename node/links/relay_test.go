@@ -20,7 +20,7 @@ func relayRig(t *testing.T) (*bus.Wiring, *bus.Conn) {
 		RelayEvents: make(chan bus.RelayEvent)}
 	wiring := nodetest.Unopened(0)
 	wiring.Links[1].Store(link)
-	go runRelay(&wiring.Node, &wiring.Replicas, &wiring.Peers, 1)
+	go runRelay(&wiring.Node, &wiring.Replicas, wiring.Links[1].Load(), 1)
 	return wiring, &bus.Conn{Out: make(chan bus.Responses, 8)}
 }
 

@@ -1,6 +1,8 @@
 package links
 
 import (
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"tandem/node/bus"
@@ -16,16 +18,16 @@ func compareClocks(e *endpoint, pong *wire.Message, now int64) {
 
 	if before := e.link.Clock.Swap(&sample); before != nil {
 		if by := lease.LeapBetween(*before, sample); by > 0 {
-			bus.Offer(e.peers.Leaps, lease.Leap{Peer: e.other, At: now, By: by})
+			bus.Offer(e.wiring.Leaps, lease.Leap{Peer: e.other, At: now, By: by})
 		}
 	}
 }
 
 // RunStandstills logs and publishes each standstill of this machine's clock.
-func RunStandstills(node *bus.Node, peers *bus.Peers) {
+func RunStandstills(log *slog.Logger, leaps <-chan lease.Leap, standstill *atomic.Pointer[lease.Leap]) {
 	var previous lease.Leap
 
-	for leap := range peers.Leaps {
+	for leap := range leaps {
 		lasted := lease.Standstill(previous, leap)
 		if lasted == 0 {
 			previous = leap
@@ -33,8 +35,8 @@ func RunStandstills(node *bus.Node, peers *bus.Peers) {
 		}
 
 		previous = lease.Leap{}
-		peers.Standstill.Store(&lease.Leap{At: leap.At, By: lasted})
-		node.Log.Error("this machine's clock stood still, as in a paused virtual machine; reads just afterwards may "+
+		standstill.Store(&lease.Leap{At: leap.At, By: lasted})
+		log.Error("this machine's clock stood still, as in a paused virtual machine; reads just afterwards may "+
 			"have been stale", "for", time.Duration(lasted).Round(time.Millisecond))
 	}
 }

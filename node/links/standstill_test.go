@@ -18,12 +18,12 @@ func TestAStandstillIsFoundAcrossConnections(t *testing.T) {
 	for _, other := range []int{0, 2} {
 		link := &bus.Link{}
 		for _, pong := range pongs {
-			compareClocks(&endpoint{peers: &wiring.Peers, other: other, link: link}, &pong, int64(pong.ID))
+			compareClocks(&endpoint{wiring: Wire(wiring, other), other: other, link: link}, &pong, int64(pong.ID))
 		}
 	}
 
 	close(wiring.Leaps)
-	RunStandstills(&wiring.Node, &wiring.Peers)
+	RunStandstills(wiring.Log, wiring.Leaps, wiring.Standstill)
 	if got := wiring.Standstill.Load(); time.Duration(got.By) != 3*time.Second {
 		t.Errorf("got %+v, want a standstill of 3 s", got)
 	}

@@ -109,7 +109,7 @@ func startPause(c *catchUpSession) {
 	atRateLimit := time.Duration(c.turns.lastBytes) * time.Second / time.Duration(bytesPerSecond)
 
 	c.turns.paused = true
-	c.turns.pauseEnd.Reset(max(took, atRateLimit-took, bus.BulkPause(c.node, took)))
+	c.turns.pauseEnd.Reset(max(took, atRateLimit-took, bus.BulkPause(c.wiring.Pace, took)))
 	c.idleCheck.Stop()
 }
 

@@ -90,13 +90,22 @@ func OpenStore(c store.Options) (store.DB, error) {
 	return store.Open(c, store.Mode{Compactions: true, Create: !store.ContainsStore(names)})
 }
 
+// newWiring returns a wiring with a silent log, and with the view service's channels, which start-up would add.
+func newWiring(node bus.Node) *bus.Wiring {
+	node.Log = slog.New(slog.DiscardHandler)
+	wiring := bus.NewWiring(node)
+	wiring.Views = bus.NewViewService(views.Service{})
+
+	return wiring
+}
+
 // Unopened returns the wiring of node self of the nodes db-0, db-1 and db-2, without a store or any running loop.
 func Unopened(self int) *bus.Wiring {
 	members := []proc.Member{{Name: "db-0", Address: "127.0.0.1:1"}, {Name: "db-1", Address: "127.0.0.1:2"},
 		{Name: "db-2", Address: "127.0.0.1:3"}}
 
-	return bus.NewWiring(bus.Node{Config: config.Config{Name: members[self].Name, Shards: Layout.Shards}, Layout: Layout,
-		Members: members, Self: self, Log: slog.New(slog.DiscardHandler)})
+	return newWiring(bus.Node{Config: config.Config{Name: members[self].Name, Shards: Layout.Shards}, Layout: Layout,
+		Members: members, Self: self})
 }
 
 // Wiring returns the wiring of node self with a store in dir, which has a column family for each of the given shards.
@@ -105,8 +114,7 @@ func Wiring(t *testing.T, dir string, l shard.Layout, self int, shards ...int) *
 	t.Helper()
 
 	c := config.Config{Data: dir, Shards: l.Shards, CacheMB: 1}
-	wiring := bus.NewWiring(bus.Node{Config: c, Layout: l, Members: make([]proc.Member, l.Nodes), Self: self,
-		Log: slog.New(slog.DiscardHandler)})
+	wiring := newWiring(bus.Node{Config: c, Layout: l, Members: make([]proc.Member, l.Nodes), Self: self})
 
 	db, err := OpenStore(config.StoreOptions(c))
 	if err == nil {
@@ -227,7 +235,7 @@ func CorrectIndexes(t *testing.T, scan store.Scan) (names []string) {
 func AwaitRocksDB(t *testing.T, storage *bus.Storage) {
 	t.Helper()
 
-	if err := bus.AwaitRocksDB(storage, bus.RocksDBWork{}); err != nil {
+	if err := bus.AwaitRocksDB(storage.RocksDB, bus.RocksDBWork{}); err != nil {
 		t.Fatal(err)
 	}
 }

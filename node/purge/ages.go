@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"tandem/internal/host"
@@ -27,7 +28,7 @@ const (
 
 // RunAges is the loop that counts how long the node has kept its suffixes, its events and the subdirectories that were
 // set aside (rule R80). It publishes the result as Node.Ages, where a subdirectory goes by its base name.
-func RunAges(node *bus.Node, handles *bus.Replicas, peers *bus.Peers) {
+func RunAges(node *bus.Node, handles *bus.Replicas, links bus.Links, published *atomic.Pointer[shard.Ages]) {
 	path := filepath.Join(node.Config.Data, store.AgesName)
 
 	var ages shard.Ages
@@ -55,7 +56,7 @@ func RunAges(node *bus.Node, handles *bus.Replicas, peers *bus.Peers) {
 
 		now := host.Clock() // after the list, so that nothing counts from before it existed
 		ages, counted = shard.GrowOlder(ages, now-counted, names, logs), now
-		node.Ages.Store(new(withoutCopiesOf(ages, unservedShards(node, peers, infos))))
+		published.Store(new(withoutCopiesOf(ages, unservedShards(node, links, infos))))
 
 		if now >= saveAt && len(names)+len(logs) > 0 {
 			saveAt = now + min(now-started, maxSaveInterval)
@@ -99,10 +100,10 @@ func listAging(node *bus.Node, infos []bus.ReplicaInfo) (names []string, logs ma
 
 // unservedShards returns the shards that may be down. A view stays the same when both replicas fail, so this goes by
 // the node's own replica if that should serve, and otherwise by the connection to the leader.
-func unservedShards(node *bus.Node, peers *bus.Peers, infos []bus.ReplicaInfo) (shards []int) {
+func unservedShards(node *bus.Node, links bus.Links, infos []bus.ReplicaInfo) (shards []int) {
 	views := node.State.Load().Views
 	for s, v := range views {
-		if v.Leader != node.Self && !bus.Connected(peers, v.Leader) {
+		if v.Leader != node.Self && !bus.Connected(links, v.Leader) {
 			shards = append(shards, s)
 		}
 	}

@@ -29,7 +29,7 @@ func TestAgesContinueAfterARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	go RunAges(&w.Node, &w.Replicas, &w.Peers)
+	go RunAges(&w.Node, &w.Replicas, w.Links, w.Ages)
 	for name := range saved.Since {
 		nodetest.Await(t, "the age of "+name, func() bool { return shard.AgeOf(*w.Ages.Load(), name) > saved.Run })
 	}
@@ -38,7 +38,7 @@ func TestAgesContinueAfterARestart(t *testing.T) {
 func TestDroppedCopyDoesNotExpireWhileItsShardIsDown(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	own := shard.View{Epoch: 1, Leader: w.Self, Backup: 1, InSync: true}
-	w.State.Store(&views.State{Views: []shard.View{own, own, {Epoch: 1, Leader: 1, Backup: 2, InSync: true}}})
+	w.Cluster.State.Store(&views.State{Views: []shard.View{own, own, {Epoch: 1, Leader: 1, Backup: 2, InSync: true}}})
 	var states atomic.Pointer[[]replica.State]
 	states.Store(&[]replica.State{{Known: true, View: own, LeaseUntil: 1 << 62},
 		{Shard: 1, Known: true, View: own, Damage: replica.Damage{Reason: "a bad block"}}})
@@ -54,7 +54,7 @@ func TestDroppedCopyDoesNotExpireWhileItsShardIsDown(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	go RunAges(&w.Node, &w.Replicas, &w.Peers)
+	go RunAges(&w.Node, &w.Replicas, w.Links, w.Ages)
 	nodetest.Await(t, "the age of the served shard's copy", func() bool { return shard.AgeOf(*w.Ages.Load(), served) > 0 })
 	for _, name := range []string{corrupt, dead} {
 		if age := shard.AgeOf(*w.Ages.Load(), name); age != 0 {

@@ -13,7 +13,7 @@ import (
 
 func TestADroppedCopyAgesOnlyWhileItsShardIsOnTwoDisks(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
-	w.State.Store(&views.State{Views: []shard.View{{InSync: true}, {}}})
+	w.Cluster.State.Store(&views.State{Views: []shard.View{{InSync: true}, {}}})
 	copies := []string{"dropped-1-shard-00", "dropped-1-shard-01"}
 	for _, name := range copies {
 		if err := os.Mkdir(filepath.Join(w.Config.Data, name), 0o700); err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"sort"
+	"sync/atomic"
 
 	"tandem/node/bus"
 	"tandem/node/store"
@@ -89,7 +90,7 @@ func firstRetained(retention space.Retention, log *eventLog) uint64 {
 }
 
 // publishEventLogs makes the state of the event logs available to metrics and text commands.
-func publishEventLogs(node *bus.Node, replicas []reclaimState) {
+func publishEventLogs(published *atomic.Pointer[[]bus.EventLog], replicas []reclaimState) {
 	var logs []bus.EventLog
 	for s := range replicas {
 		if log := &replicas[s].events; log.first > 0 {
@@ -97,5 +98,5 @@ func publishEventLogs(node *bus.Node, replicas []reclaimState) {
 		}
 	}
 
-	node.EventLogs.Store(&logs)
+	published.Store(&logs)
 }

@@ -35,7 +35,7 @@ type purgeProgress struct {
 
 // purge removes from this node's files all data that was deleted or overwritten before the purge's start time, began.
 // It runs as a goroutine. A failure on one replica does not stop the others from being purged.
-func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began time.Time, requested bool,
+func purge(node *bus.Node, handles *bus.Replicas, wiring *Wiring, began time.Time, requested bool,
 	progress chan<- purgeProgress) {
 	var errs []error
 	var behind error
@@ -47,7 +47,7 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		// A replica that is missing recent writes may still have users that the cluster has deleted.
 		progress <- purgeProgress{step: "waiting for the local replicas to be in sync"}
 		behind = awaitCurrent(handles)
-		before := localCopies(handles, storage.DB)
+		before := localCopies(handles, wiring.DB)
 
 		// A reservation has the hash of a value and the id of its user, and so has the WAL's record of it. Both replicas
 		// of a shard sweep, because a backup cannot know when its leader purges.
@@ -55,11 +55,11 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		failed := map[int]error{}
 		for i, s := range shards {
 			progress <- purgeProgress{step: fmt.Sprintf("removing stale reservations (%d of %d)", i+1, len(shards))}
-			failed[s] = sweepShard(node, handles, s)
+			failed[s] = sweepShard(handles, wiring.Sweeps, s)
 		}
 
 		progress <- purgeProgress{step: "starting a new WAL segment"}
-		lastSegment, err := bus.SealWAL(storage)
+		lastSegment, err := bus.SealWAL(wiring.Retire, wiring.Seal)
 		errs = []error{err}
 
 		for i, s := range shards {
@@ -72,7 +72,7 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 
 		progress <- purgeProgress{step: "waiting for scans (lists, exports or repairs) that still read files with " +
 			"deleted users"}
-		errs = append(errs, awaitReleased(storage.DB), store.RenewManifest(storage.DB))
+		errs = append(errs, awaitReleased(wiring.DB), store.RenewManifest(wiring.DB))
 
 		// Check that every replica still has all acknowledged writes, and that no replica moved here or was rebuilt
 		// during the pass. A move or a rebuild can bring deleted users back into the files, because a snapshot includes
@@ -80,7 +80,7 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 		if behind == nil {
 			behind = awaitCurrent(handles)
 		}
-		after := localCopies(handles, storage.DB)
+		after := localCopies(handles, wiring.DB)
 		arrived, rebuilt := compareCopies(before, after)
 		if arrived && pass < maxPasses {
 			continue
@@ -119,14 +119,14 @@ func purge(node *bus.Node, handles *bus.Replicas, storage *bus.Storage, began ti
 	err := errors.Join(behind, errors.Join(errs...), dirsErr, filesErr)
 	if err == nil {
 		record := store.PurgeRecord{Since: began, Purged: true}
-		err = store.PutLocal(storage.DB, store.PurgeKey, store.EncodePurge(record))
+		err = store.PutLocal(wiring.DB, store.PurgeKey, store.EncodePurge(record))
 	}
 
 	progress <- purgeProgress{ended: true, err: err, others: append(dirs, files...)}
 }
 
 // sweepShard deletes the stale reservations of a replica. When it succeeds, the replica has stored those deletes.
-func sweepShard(node *bus.Node, handles *bus.Replicas, s int) (err error) {
+func sweepShard(handles *bus.Replicas, sweeps chan<- bus.SweepRequest, s int) (err error) {
 	done := make(chan error, 1)
 
 	for range maxSweeps {
@@ -134,7 +134,7 @@ func sweepShard(node *bus.Node, handles *bus.Replicas, s int) (err error) {
 			return nil
 		}
 
-		node.Sweeps <- bus.SweepRequest{Shard: s, Done: done}
+		sweeps <- bus.SweepRequest{Shard: s, Done: done}
 		if err = <-done; err == nil {
 			return nil
 		}

@@ -92,7 +92,7 @@ func TestPurgeCoversReplicasThatMove(t *testing.T) {
 	fakeLoops(t, w, &states)
 
 	progress := make(chan purgeProgress)
-	go purge(&w.Node, &w.Replicas, &w.Storage, time.Now(), true, progress)
+	go purge(&w.Node, &w.Replicas, Wire(w), time.Now(), true, progress)
 
 	<-progress
 	select {
@@ -134,7 +134,7 @@ func TestPurgeSkipsAReplicaThatLeavesBeforeItsTurn(t *testing.T) {
 	fakeLoops(t, w, &states)
 
 	progress := make(chan purgeProgress)
-	go purge(&w.Node, &w.Replicas, &w.Storage, time.Now(), true, progress)
+	go purge(&w.Node, &w.Replicas, Wire(w), time.Now(), true, progress)
 
 	p := <-progress
 	for ; !p.ended; p = <-progress {
@@ -155,7 +155,7 @@ func TestReclaimForgetsAReplicaThatLeaves(t *testing.T) {
 	states.Store(&[]replica.State{serving, serving})
 	fakeLoops(t, w, &states)
 
-	go RunReclaim(&w.Node, &w.Replicas)
+	go RunReclaim(&w.Node, &w.Replicas, bus.ReadOnly(w.Ages), w.EventLogs)
 	nodetest.Await(t, "two event logs", func() bool { return len(*w.EventLogs.Load()) == 2 })
 
 	states.Store(&[]replica.State{dropped, serving})

@@ -2,6 +2,7 @@ package purge
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"tandem/internal/host"
@@ -42,7 +43,8 @@ type reclaimState struct {
 // compacts one replica at a time and then pauses, to leave disk capacity for requests and RocksDB's own compactions.
 //
 // It also trims the event logs, because the same compactions free the space of trimmed events.
-func RunReclaim(node *bus.Node, handles *bus.Replicas) {
+func RunReclaim(node *bus.Node, handles *bus.Replicas, ages bus.Latest[shard.Ages],
+	eventLogs *atomic.Pointer[[]bus.EventLog]) {
 	replicas := make([]reclaimState, node.Layout.Shards)
 	started := host.Clock()
 	pausedUntil := started
@@ -78,7 +80,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 			if node.Retention.For > 0 && hasEventLog(&info.State) && host.Clock() >= r.events.dueAt {
 				r.events.dueAt = host.Clock() + space.TrimInterval(node.Retention)
 
-				front, err := store.FindExpired(info.DB, s, shard.ExpiryOf(*node.Ages.Load(), s, node.Retention))
+				front, err := store.FindExpired(info.DB, s, shard.ExpiryOf(*ages.Load(), s, node.Retention))
 				if err == nil {
 					err = expireEvents(node, &r.events, info, front)
 				}
@@ -122,7 +124,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas) {
 			}
 		}
 
-		publishEventLogs(node, replicas)
+		publishEventLogs(eventLogs, replicas)
 	}
 }
 

@@ -156,7 +156,7 @@ func TestReclaimReportsACorruptFile(t *testing.T) {
 
 	_, _, err = store.SampleShard(w.DB, 0)
 	reportCorruption(&w.Replicas, 1, store.Suspects(w.DB, 0, err))
-	go RunReclaim(&w.Node, &w.Replicas)
+	go RunReclaim(&w.Node, &w.Replicas, bus.ReadOnly(w.Ages), w.EventLogs)
 
 	select {
 	case events := <-w.Loops[0].In:

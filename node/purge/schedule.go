@@ -26,12 +26,11 @@ type requestedPurge struct {
 
 // Run is the loop that starts purges, one at a time: on request, and when space.PurgeDue says so. All requests that
 // arrive during a purge are served together by the next purge.
-func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
-	purges := storage.Purges
+func Run(node *bus.Node, handles *bus.Replicas, wiring *Wiring) {
 	progress := make(chan purgeProgress)
 	started := time.Now()
 	ticks := time.NewTicker(scheduleInterval)
-	record, recorded := LoadRecord(node, storage.DB)
+	record, recorded := LoadRecord(node, wiring.DB)
 	last := started.Add(record.Since.Sub(started)) // on the monotonic clock, so that no jump moves the next purge
 
 	var requested []requestedPurge
@@ -44,11 +43,11 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 		if record.Purged {
 			status.PurgedUpTo = record.Since.UTC()
 		}
-		purges.Status.Store(new(status)) // a copy, because this loop keeps changing status
+		wiring.Status.Store(new(status)) // a copy, because this loop keeps changing status
 
 		due := false
 		select {
-		case request := <-purges.Requests:
+		case request := <-wiring.Requests:
 			var report bus.PurgeReport
 			requested, report = admitPurge(requested, request.ID, round, status.Step)
 			request.Reply <- report
@@ -78,7 +77,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 			// Store an initial record. Without one, the time until the first purge would be counted afresh at every
 			// start, and a node that restarts often would never purge.
 			if !recorded && node.Config.PurgeWithin > 0 && time.Since(started) >= purgeRecordAge {
-				recorded = store.PutLocal(storage.DB, store.PurgeKey, store.EncodePurge(record)) == nil
+				recorded = store.PutLocal(wiring.DB, store.PurgeKey, store.EncodePurge(record)) == nil
 			}
 
 			due = !running && space.PurgeDue(space.PurgeSchedule{Within: int64(node.Config.PurgeWithin),
@@ -92,7 +91,7 @@ func Run(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 			running = true
 			began = time.Now()
 			node.Log.Info("purging deleted users", "requested", wanted)
-			go purge(node, handles, storage, began, wanted, progress)
+			go purge(node, handles, wiring, began, wanted, progress)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func TestPurgeRepeatsAfterAShortNaming(t *testing.T) {
 	fakeLoops(t, w, &states)
 
 	progress := make(chan purgeProgress)
-	go purge(&w.Node, &w.Replicas, &w.Storage, time.Now(), true, progress)
+	go purge(&w.Node, &w.Replicas, Wire(w), time.Now(), true, progress)
 
 	passes := 0
 	p := <-progress

@@ -41,7 +41,7 @@ func awaitBatch(l *loop) (inspector chan<- []bus.ReplicaInfo) {
 		addTicks(l)
 
 	case request := <-inbox.Scans:
-		l.batch = openScan(l.storage, l.byShard[request.Shard], request, &l.scanBuffer, l.batch)
+		l.batch = openScan(l.wiring, l.byShard[request.Shard], request, &l.scanBuffer, l.batch)
 
 	case task := <-inbox.IndexTasks:
 		r := l.byShard[task.Shard]

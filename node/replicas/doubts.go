@@ -12,7 +12,7 @@ const doubtInterval = 100 * time.Millisecond
 
 // RunDoubts keeps the saved list of doubtful replicas current until it is empty, so that the next start does not wait
 // for a comparison that has been made (rule R102).
-func RunDoubts(handles *bus.Replicas, storage *bus.Storage, saved []int) {
+func RunDoubts(handles *bus.Replicas, db store.DB, saved []int) {
 	for len(saved) > 0 {
 		time.Sleep(doubtInterval)
 
@@ -22,7 +22,7 @@ func RunDoubts(handles *bus.Replicas, storage *bus.Storage, saved []int) {
 				left = append(left, info.State.Shard)
 			}
 		}
-		if len(left) < len(saved) && store.SaveDoubts(storage.DB, left) == nil { // the WAL's loop reports a failing disk
+		if len(left) < len(saved) && store.SaveDoubts(db, left) == nil { // the WAL's loop reports a failing disk
 			saved = left
 		}
 	}

@@ -28,7 +28,7 @@ type readDone struct {
 // R26). It runs up to maxConcurrentReads reads and queues the rest. A request that is unlikely to start by its deadline
 // is rejected immediately as busy. If a read takes too long, RunFetches notifies the lease loop, so that a neighbour
 // with a working disk can take over.
-func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers *bus.Peers) {
+func RunFetches(node *bus.Node, loops *bus.Replicas, fetches <-chan []bus.Fetch, readHealth chan diskhealth.State) {
 	var queue []bus.Fetch
 	startedAt := make([]int64, maxConcurrentReads) // start time of the read in each slot; 0 if the slot is free
 	done := make(chan readDone, maxConcurrentReads)
@@ -41,7 +41,7 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 
 	for {
 		select {
-		case batch := <-storage.Fetches:
+		case batch := <-fetches:
 			now := host.Clock()
 			for _, fetch := range batch {
 				if diskhealth.AdmitRead(pool, fetch.Deadline, now) {
@@ -66,7 +66,7 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, peers
 			previous := health.State
 			health = diskhealth.Judge(health, pool.Oldest, host.Clock())
 			if health.State != previous {
-				publishReadHealth(node, peers, health.State)
+				publishReadHealth(node, readHealth, health.State)
 			}
 
 			now := host.Clock()
@@ -151,7 +151,7 @@ func readsInFlight(startedAt []int64) (count int, oldest int64) {
 
 // publishReadHealth sends the new state of disk reads to the lease loop, replacing any older state that it has not
 // read yet.
-func publishReadHealth(node *bus.Node, peers *bus.Peers, state diskhealth.State) {
+func publishReadHealth(node *bus.Node, readHealth chan diskhealth.State, state diskhealth.State) {
 	switch state {
 	case diskhealth.Slow:
 		node.Log.Warn("disk reads are slow; handing leadership over to neighbours where possible",
@@ -160,7 +160,7 @@ func publishReadHealth(node *bus.Node, peers *bus.Peers, state diskhealth.State)
 		node.Log.Info("disk reads are no longer slow")
 	}
 
-	bus.Replace(peers.Leases.Reads, state)
+	bus.Replace(readHealth, state)
 }
 
 // fetchUser reads a request's user from disk, and returns the request to its replica's loop with the user or the error.

@@ -92,12 +92,12 @@ func TestAnEventGetsTheStateThatWasPublishedBeforeIt(t *testing.T) {
 	loop := bus.NewReplicaLoop()
 	loop.Leases = make(chan []*replica.Event)
 	r := New(replica.New(replica.Config{Peer: "db-1"}, 1), w.DB, store.Meta{}, index.Built{})
-	w.State.Store(&views.State{})
+	w.Cluster.State.Store(&views.State{})
 	loops := &bus.Replicas{ByShard: []*bus.ReplicaLoop{loop}}
-	go Run(&w.Node, loops, &w.Storage, &w.Peers, Share{Loop: loop, Replicas: []Replica{r}})
+	go Run(&w.Node, loops, Wire(w), Share{Loop: loop, Replicas: []Replica{r}})
 
 	for revision := uint64(1); revision <= 100; revision++ {
-		w.State.Store(&views.State{Constraints: shard.Constraints{Revision: revision}})
+		w.Cluster.State.Store(&views.State{Constraints: shard.Constraints{Revision: revision}})
 		e := &replica.Event{Kind: replica.Ticked}
 		loop.Leases <- []*replica.Event{e}
 		bus.Query(loop.Inspect)

@@ -63,20 +63,20 @@ func streamBuffer(box *outbox, peer int, stream uint64) *bus.Outbound {
 }
 
 // flushOutbox sends everything in the outbox. It blocks only if the queue for WAL writes or for disk reads is full.
-func flushOutbox(storage *bus.Storage, peers *bus.Peers, box *outbox) {
+func flushOutbox(wiring *Wiring, box *outbox) {
 	if box.waited {
 		box.waited = false
-		bus.Offer(storage.Waited, struct{}{})
+		bus.Offer(wiring.Waited, struct{}{})
 	}
 
 	if len(box.parts) > 0 {
-		storage.Disk <- slices.Clone(box.parts)
+		wiring.Disk <- slices.Clone(box.parts)
 		clear(box.parts)
 		box.parts = box.parts[:0]
 	}
 
 	if len(box.fetches) > 0 {
-		storage.Fetches <- box.fetches
+		wiring.Fetches <- box.fetches
 		box.fetches = nil
 	}
 
@@ -85,14 +85,14 @@ func flushOutbox(storage *bus.Storage, peers *bus.Peers, box *outbox) {
 			continue
 		}
 
-		link := peers.Links[peer].Load()
+		link := wiring.Links[peer].Load()
 		if !bus.Offer(link.Out, batch) { // the peer is not reading; drop the batch and reconnect
 			bus.BreakLink(link, batch[0].Stream)
 		}
 		box.outbound[peer] = nil
 	}
 
-	if len(box.notices) > 0 && bus.Offer(peers.Leases.Notices, box.notices) {
+	if len(box.notices) > 0 && bus.Offer(wiring.Notices, box.notices) {
 		box.notices = nil // otherwise the lease loop is busy, and they wait for the next flush
 	}
 

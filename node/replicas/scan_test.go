@@ -33,7 +33,7 @@ func TestASnapshotIsOpenedWhenItsTurnComes(t *testing.T) {
 		replicas[s] = &Replica{state: replica.State{Shard: s, View: shard.View{Epoch: 1}}, db: db}
 		link.CatchUps <- bus.CatchUp{Shard: s, Effect: replica.Effect{Kind: replica.SendSnapshot, Stream: 1, Epoch: 1}}
 	}
-	go links.RunCatchUp(&wiring.Node, &wiring.Replicas, &wiring.Storage, &wiring.Peers, 1)
+	go links.RunCatchUp(&wiring.Node, &wiring.Replicas, links.WireCatchUp(wiring, 1), 1)
 
 	awaitBegin := func(s int) uint64 {
 		t.Helper()
@@ -151,7 +151,7 @@ func TestAQueuedScanDoesNotOutlastItsView(t *testing.T) {
 		r.state.Log.Overlay.Written = 3
 		for _, lsn := range []uint64{4, 5} {
 			request := bus.ScanRequest{MinLSN: lsn, Opened: opened, Confirmed: make(chan shard.Reply, 1)}
-			openScan(&wiring.Storage, &r, request, &replica.Event{}, nil)
+			openScan(Wire(wiring), &r, request, &replica.Event{}, nil)
 		}
 		for queued := host.Clock(); host.Clock() == queued; { // the clock may be coarse
 		}
@@ -161,7 +161,7 @@ func TestAQueuedScanDoesNotOutlastItsView(t *testing.T) {
 		for _, lsn := range []uint64{4, 5} {
 			r.state.Log.Overlay.Written = lsn
 			for _, request := range takeReadyScans(&r) {
-				for _, e := range openScan(&wiring.Storage, &r, request, &replica.Event{}, nil) {
+				for _, e := range openScan(Wire(wiring), &r, request, &replica.Event{}, nil) {
 					store.CloseScan((<-opened).Scan)
 					effects := step(e)
 					answer := slices.IndexFunc(effects, func(fx replica.Effect) bool { return fx.Kind == replica.Answer })

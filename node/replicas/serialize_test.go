@@ -17,7 +17,7 @@ import (
 // partsOf carries out an effect that writes to the disk, in nodetest.Layout, and returns its WAL parts.
 func partsOf(serialize effectHandler, r *Replica, fx *replica.Effect, now int64) []store.Part {
 	wiring := nodetest.Unopened(0)
-	l := &loop{node: &wiring.Node, storage: &wiring.Storage}
+	l := &loop{node: &wiring.Node, wiring: Wire(wiring)}
 	serialize(l, r, fx, &replica.Event{Now: now})
 
 	return l.box.parts
@@ -130,7 +130,7 @@ func TestAnEmptiedReplicaIsSparseOnlyOnceTheFormatAllowsIt(t *testing.T) {
 	enabled := index.Enable(0, index.Fields{shard.NumIndexes: "attributes.tags", "name"})
 	enabled.Sparse = index.Bit(shard.NumIndexes)
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
-	l := &loop{node: &wiring.Node, storage: &wiring.Storage}
+	l := &loop{node: &wiring.Node, wiring: Wire(wiring)}
 	r := &Replica{db: wiring.DB, enabled: &enabled}
 
 	expect := func(when string, ready, sparse index.Set) {

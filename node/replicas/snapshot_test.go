@@ -19,7 +19,7 @@ import (
 func TestANodeStagesOneSnapshotAtATime(t *testing.T) {
 	const shards = 4
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
-	w.State.Store(&views.State{Version: capability.StagedSnapshots})
+	w.Cluster.State.Store(&views.State{Version: capability.StagedSnapshots})
 	leader := &bus.Conn{Codec: wire.NewCodec(), Out: make(chan bus.Responses, 1<<10)}
 
 	loops := &bus.Replicas{Loops: make([]*bus.ReplicaLoop, shards)}
@@ -30,9 +30,9 @@ func TestANodeStagesOneSnapshotAtATime(t *testing.T) {
 		state.Backing.Upstream = leader
 		loops.Loops[s] = bus.NewReplicaLoop()
 		r := New(state, w.DB, store.Meta{}, index.Built{})
-		go Run(&w.Node, loops, &w.Storage, &w.Peers, Share{loops.Loops[s], []Replica{r}})
+		go Run(&w.Node, loops, Wire(w), Share{loops.Loops[s], []Replica{r}})
 	}
-	go RunSnapshotStarts(loops, &w.Storage)
+	go RunSnapshotStarts(loops, w.SnapshotStarts, w.MayStage)
 
 	begin := func(room int64, all ...int) (staged []int) {
 		var senders sync.WaitGroup

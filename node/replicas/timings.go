@@ -1,6 +1,7 @@
 package replicas
 
 import (
+	"log/slog"
 	"time"
 
 	"github.com/google/uuid"
@@ -28,7 +29,7 @@ type writeTimings struct {
 // recordTimings records the progress of a leader's writes, and must be called before the event is passed to
 // replica.Step. If the oldest pending write was slow, it logs how long each stage took. Later pending writes are not
 // logged, because they waited for the same cause.
-func recordTimings(node *bus.Node, r *Replica, e *replica.Event, now int64) {
+func recordTimings(log *slog.Logger, slow bus.Latest[time.Duration], r *Replica, e *replica.Event, now int64) {
 	t := r.timings
 	state := &r.state
 
@@ -61,14 +62,14 @@ func recordTimings(node *bus.Node, r *Replica, e *replica.Event, now int64) {
 		slot := oldest.LSN % replica.MaxPending
 		sequenced := t.sequencedAt[slot]
 		took := time.Duration(now - sequenced)
-		if now-t.loggedAt < slowLogInterval || took < bus.SlowRequestThreshold(node) {
+		if now-t.loggedAt < slowLogInterval || took < *slow.Load() {
 			return
 		}
 
 		// Without a backup nothing updates replicatedAt, so the slot may hold the time of an earlier write.
 		replicated := max(t.replicatedAt[slot], sequenced)
 		t.loggedAt = now
-		node.Log.Warn("a write was slow", "write", uuid.UUID(oldest.Request), "shard", state.Shard, "took", took,
+		log.Warn("a write was slow", "write", uuid.UUID(oldest.Request), "shard", state.Shard, "took", took,
 			"backup", time.Duration(replicated-sequenced), "disk", time.Duration(now-replicated))
 	}
 }

@@ -4,33 +4,41 @@ import (
 	"bytes"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"tandem/node/bus"
-	"tandem/node/config"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/shard/replica"
 	"tandem/wire"
 )
 
+// slowAfter returns a fixed --slow-request.
+func slowAfter(threshold time.Duration) bus.Latest[time.Duration] {
+	var setting atomic.Pointer[time.Duration]
+	setting.Store(&threshold)
+	return bus.ReadOnly(&setting)
+}
+
 // A write that was stored late is logged once, with the time that the backup and the disk took.
 func TestSlowWritesAreLogged(t *testing.T) {
 	log := bytes.Buffer{}
-	node := &bus.Node{Config: config.Config{SlowRequest: 100 * time.Millisecond}, Log: slog.New(slog.NewTextHandler(&log, nil))}
+	logger := slog.New(slog.NewTextHandler(&log, nil))
+	slow := slowAfter(100 * time.Millisecond)
 	r := &Replica{timings: &writeTimings{}}
 	const ms = int64(time.Millisecond)
-	recordTimings(node, r, &replica.Event{Kind: replica.WriteAsked}, 5000*ms)
+	recordTimings(logger, slow, r, &replica.Event{Kind: replica.WriteAsked}, 5000*ms)
 	r.state.Leading.Sequenced = 1
 	r.state.Leading.Pending = []replica.Pending{{Entry: &shard.Entry{LSN: 1, Request: shard.RequestID{1}}}}
-	recordTimings(node, r, &replica.Event{Kind: replica.PeerStored, LSN: 1}, 5090*ms)
-	recordTimings(node, r, &replica.Event{Kind: replica.DiskStored, LSN: 1}, 5099*ms)
+	recordTimings(logger, slow, r, &replica.Event{Kind: replica.PeerStored, LSN: 1}, 5090*ms)
+	recordTimings(logger, slow, r, &replica.Event{Kind: replica.DiskStored, LSN: 1}, 5099*ms)
 	if log.Len() > 0 {
 		t.Errorf("a write of 99 ms is logged: %s", &log)
 	}
 	for range 2 {
-		recordTimings(node, r, &replica.Event{Kind: replica.DiskStored, LSN: 1}, 5120*ms)
+		recordTimings(logger, slow, r, &replica.Event{Kind: replica.DiskStored, LSN: 1}, 5120*ms)
 	}
 	text := log.String()
 	if strings.Count(text, "\n") != 1 || !strings.Contains(text, "write=01000000-0000") ||
@@ -42,15 +50,16 @@ func TestSlowWritesAreLogged(t *testing.T) {
 // A slow response reports the time of each stage. Timings left over from another write are ignored.
 func TestSlowResponsesCarryTimings(t *testing.T) {
 	const ms = int64(time.Millisecond)
-	node := &bus.Node{Config: config.Config{SlowRequest: time.Hour}}
+	logger := slog.New(slog.DiscardHandler)
+	slow := slowAfter(time.Hour)
 	r := &Replica{timings: &writeTimings{}}
 	r.timings.replicatedAt[2] = 1 // left over from an earlier write
-	recordTimings(node, r, &replica.Event{Kind: replica.WriteAsked, Lookup: replica.Lookup{Began: 1010 * ms}}, 1015*ms)
+	recordTimings(logger, slow, r, &replica.Event{Kind: replica.WriteAsked, Lookup: replica.Lookup{Began: 1010 * ms}}, 1015*ms)
 	r.state.Leading.Sequenced = 1
 	r.state.Leading.Pending = make([]replica.Pending, replica.MaxPending)
-	recordTimings(node, r, &replica.Event{Kind: replica.WriteAsked}, 1017*ms) // rejected: too many are pending
+	recordTimings(logger, slow, r, &replica.Event{Kind: replica.WriteAsked}, 1017*ms) // rejected: too many are pending
 	r.state.Leading.Pending = r.state.Leading.Pending[:1]
-	recordTimings(node, r, &replica.Event{Kind: replica.PeerStored, LSN: 1}, 1040*ms)
+	recordTimings(logger, slow, r, &replica.Event{Kind: replica.PeerStored, LSN: 1}, 1040*ms)
 	stored, read := &replica.Event{Kind: replica.DiskStored, Now: 1100 * ms},
 		&replica.Event{Kind: replica.GetAsked, Now: 1100 * ms, Lookup: replica.Lookup{Began: 1020 * ms}}
 	for what, c := range map[string]struct {
@@ -74,12 +83,12 @@ func TestLateResponseSlowsBulkWork(t *testing.T) {
 	codec := wire.NewCodec()
 	for took, want := range map[int64]int{admit.Waited - 1: 0, admit.Waited: 1} {
 		l := &loop{box: outbox{scratch: &wire.Message{}}}
-		storage := &bus.Storage{Waited: make(chan struct{}, 1)}
+		waited := make(chan struct{}, 1)
 		answer := &replica.Effect{Kind: replica.Answer, Caller: &bus.Caller{Conn: &bus.Conn{Codec: codec}}}
 		sendAnswer(l, &Replica{codec: codec}, answer, &replica.Event{Now: took})
-		flushOutbox(storage, nil, &outbox{waited: l.box.waited})
-		if len(storage.Waited) != want {
-			t.Errorf("after %d ns: got %d reports, want %d", took, len(storage.Waited), want)
+		flushOutbox(&Wiring{Waited: waited}, &outbox{waited: l.box.waited})
+		if len(waited) != want {
+			t.Errorf("after %d ns: got %d reports, want %d", took, len(waited), want)
 		}
 	}
 }

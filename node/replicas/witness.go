@@ -21,18 +21,18 @@ const (
 
 // SendSuffix sends a frame of the writes that this node stores as the witness of shard s, to the backup that requested
 // them in order to take over. It runs as a goroutine. If it sends nothing, the backup asks again.
-func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int, fx replica.Effect) {
+func SendSuffix(node *bus.Node, loops *bus.Replicas, wiring *Wiring, s int, fx replica.Effect) {
 	sealed := fx.Suffix
 	m := &wire.Message{Kind: wire.Suffix, Shard: uint64(s), Epoch: fx.Epoch, Named: sealed.Named, Marker: sealed.Marker,
 		Base: sealed.Base, LSN: sealed.End, Expiry: fx.Ages, History: bus.WireHistory(sealed.History)}
 
 	if sealed.Base <= fx.LSN && fx.LSN < sealed.End {
-		if bus.AwaitRocksDB(storage, bus.RocksDBWork{}) != nil { // the process is about to restart
+		if bus.AwaitRocksDB(wiring.RocksDB, bus.RocksDBWork{}) != nil { // the process is about to restart
 			return
 		}
 
 		var entries []shard.Entry
-		scan := store.OpenScan(storage.DB, s)
+		scan := store.OpenScan(wiring.DB, s)
 		stored, err := store.ReadSuffix(scan)
 		same := stored.Named == sealed.Named && stored.Marker == sealed.Marker && stored.Base == sealed.Base &&
 			stored.End == sealed.End && slices.Equal(stored.History, sealed.History)
@@ -66,13 +66,13 @@ func SendSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int
 // ShareSuffix sends the leader of shard s a chunk of the writes that this node stores as its witness, for the repair of
 // the backup. The suffix keeps growing meanwhile, and the chunk is small, because the witness's acks queue behind it.
 // It runs as a goroutine. If it sends nothing, the leader asks again.
-func ShareSuffix(node *bus.Node, loops *bus.Replicas, storage *bus.Storage, s int, fx replica.Effect) {
-	if bus.AwaitRocksDB(storage, bus.RocksDBWork{}) != nil { // the process is about to restart
+func ShareSuffix(node *bus.Node, loops *bus.Replicas, wiring *Wiring, s int, fx replica.Effect) {
+	if bus.AwaitRocksDB(wiring.RocksDB, bus.RocksDBWork{}) != nil { // the process is about to restart
 		return
 	}
 
 	var entries []shard.Entry
-	scan := store.OpenScan(storage.DB, s)
+	scan := store.OpenScan(wiring.DB, s)
 	stored, err := store.ReadSuffix(scan)
 	if err == nil && stored.Named == fx.Suffix.Named {
 		entries, err = store.ReadSuffixEntries(scan, &stored, fx.LSN, maxFetchEntries, shard.RepairWindow)
@@ -104,14 +104,14 @@ const limitInterval = 250 * time.Millisecond
 // RunSuffixLimits makes the witness give up suffixes (the writes that it stores for a shard), the largest first, when
 // together they exceed --witness-mb or the room on the disk. It also gives up any suffix whose age reaches half of
 // --purge-within, because a suffix holds the names and emails of users who may have been deleted since. Halfway to
-// either limit, it asks for healing through node.Pressed.
-func RunSuffixLimits(node *bus.Node, loops *bus.Replicas, storage *bus.Storage) {
+// either limit, it asks for healing through LimitsWiring.Pressed.
+func RunSuffixLimits(node *bus.Node, loops *bus.Replicas, wiring *LimitsWiring) {
 	for range time.Tick(limitInterval) {
 		views := node.State.Load().Views
-		pressed := slices.DeleteFunc(slices.Clone(*node.Pressed.Load()), func(s int) bool { return views[s].InSync })
+		pressed := slices.DeleteFunc(slices.Clone(*wiring.Pressed.Load()), func(s int) bool { return views[s].InSync })
 		isWitness := func(v shard.View) bool { return shard.IsWitness(v, node.Self) }
 		if !slices.ContainsFunc(views, isWitness) {
-			node.Pressed.Store(&pressed)
+			wiring.Pressed.Store(&pressed)
 			continue
 		}
 
@@ -128,17 +128,17 @@ func RunSuffixLimits(node *bus.Node, loops *bus.Replicas, storage *bus.Storage) 
 			stored += r.Keeping.Suffix.Bytes
 			if !r.Keeping.Full && !replica.HasUnusedSuffix(r) {
 				suffixes = append(suffixes, r.Keeping.Suffix)
-				ages = append(ages, shard.AgeOf(*node.Ages.Load(), shard.SuffixName(r.Shard, r.Keeping.Suffix)))
+				ages = append(ages, shard.AgeOf(*wiring.Ages.Load(), shard.SuffixName(r.Shard, r.Keeping.Suffix)))
 				events = append(events, &replica.Event{Kind: replica.SuffixFull, Shard: r.Shard, Epoch: r.View.Epoch})
 			}
 		}
 
-		maxBytes := min(int64(node.Config.WitnessMB<<20), max(0, stored+bus.Room(storage)))
+		maxBytes := min(int64(node.Config.WitnessMB<<20), max(0, stored+bus.Room(wiring.DB, wiring.Reclaimable)))
 		for _, i := range shard.SuffixesOverLimit(suffixes, ages, maxBytes/2, int64(node.Config.PurgeWithin)/2) {
 			pressed = append(pressed, events[i].Shard)
 		}
 		slices.Sort(pressed)
-		node.Pressed.Store(new(slices.Compact(pressed)))
+		wiring.Pressed.Store(new(slices.Compact(pressed)))
 
 		for _, i := range shard.SuffixesOverLimit(suffixes, ages, maxBytes, int64(node.Config.PurgeWithin)) {
 			node.Log.Warn("no longer the witness of a shard: its stored writes "+shard.SuffixOverLimit+

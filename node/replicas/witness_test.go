@@ -51,7 +51,7 @@ func newWitness(t *testing.T, epoch uint64, entries []shard.Entry) (*bus.Wiring,
 func fetch(t *testing.T, w *bus.Wiring, sealed shard.Suffix, after uint64) (m *wire.Message, lost string) {
 	t.Helper()
 	conn := &bus.Conn{Out: make(chan bus.Responses, 1)}
-	SendSuffix(&w.Node, &w.Replicas, &w.Storage, 0, replica.Effect{Caller: conn, Epoch: sealedIn, LSN: after, Suffix: &sealed})
+	SendSuffix(&w.Node, &w.Replicas, Wire(w), 0, replica.Effect{Caller: conn, Epoch: sealedIn, LSN: after, Suffix: &sealed})
 
 	if len(conn.Out) > 0 {
 		m = &wire.Message{}
@@ -138,7 +138,7 @@ func TestLongAndOldSuffixesAreEnded(t *testing.T) {
 	w.Config.WitnessMB = 1
 	w.Config.PurgeWithin = time.Hour
 	view := shard.View{Epoch: 5, Backup: 1, Witness: shard.Witness{Node: 2, Named: 4}}
-	w.State.Store(&views.State{Views: slices.Repeat([]shard.View{view}, 5)})
+	w.Cluster.State.Store(&views.State{Views: slices.Repeat([]shard.View{view}, 5)})
 
 	loop := bus.NewReplicaLoop()
 	w.Loops = []*bus.ReplicaLoop{loop}
@@ -159,7 +159,7 @@ func TestLongAndOldSuffixesAreEnded(t *testing.T) {
 		infos = append(infos, bus.ReplicaInfo{State: replica.State{Shard: s, View: view, Keeping: keeping}})
 	}
 
-	go RunSuffixLimits(&w.Node, &w.Replicas, &w.Storage)
+	go RunSuffixLimits(&w.Node, &w.Replicas, WireLimits(w))
 	<-loop.Inspect <- infos
 	<-loop.Inspect // the next check begins, and gets no response
 
@@ -181,7 +181,7 @@ func TestLongAndOldSuffixesAreEnded(t *testing.T) {
 // deletion.
 func TestOneUnusedSuffixIsDroppedAtATime(t *testing.T) {
 	w := nodetest.Unopened(2)
-	w.State.Store(&views.State{Views: []shard.View{{Epoch: 5, Backup: 1, InSync: true}}})
+	w.Cluster.State.Store(&views.State{Views: []shard.View{{Epoch: 5, Backup: 1, InSync: true}}})
 
 	loop := bus.NewReplicaLoop()
 	w.Loops = []*bus.ReplicaLoop{loop}

@@ -22,7 +22,7 @@ const (
 // Run runs a job to its result. change is the caller's write, for a job that has one. A refusal of that write is the
 // result, and Unavailable leaves open whether it is applied. Other rounds are repeated until the deadline, after
 // which the result is Busy.
-func Run(wiring *bus.Wiring, job unique.Job, change *shard.Change, deadline int64) unique.Next {
+func Run(wiring *Wiring, job unique.Job, change *shard.Change, deadline int64) unique.Next {
 	state := wiring.State.Load()
 	job, next := unique.Step(job, unique.Known{Constraints: &state.Constraints, Views: state.Views}, nil)
 
@@ -69,7 +69,7 @@ func Run(wiring *bus.Wiring, job unique.Job, change *shard.Change, deadline int6
 }
 
 // ask sends each request to the leader of its shard, and returns the responses in order, up to the first refusal.
-func ask(wiring *bus.Wiring, wait time.Duration, requests ...*replica.Event) (replies []shard.Reply) {
+func ask(wiring *Wiring, wait time.Duration, requests ...*replica.Event) (replies []shard.Reply) {
 	pending := make([]chan shard.Reply, len(requests))
 	for i, e := range requests {
 		pending[i] = make(chan shard.Reply, 1)
@@ -105,7 +105,7 @@ func ask(wiring *bus.Wiring, wait time.Duration, requests ...*replica.Event) (re
 
 // runAll runs jobs concurrently, and returns their results, or the first refusal. It then pauses for at least as long
 // as they took, to leave capacity for requests.
-func runAll(wiring *bus.Wiring, jobs []unique.Job) ([]unique.Next, error) {
+func runAll(wiring *Wiring, jobs []unique.Job) ([]unique.Next, error) {
 	began := host.Clock()
 	pending := make([]chan unique.Next, len(jobs))
 	for i, job := range jobs {
@@ -118,7 +118,7 @@ func runAll(wiring *bus.Wiring, jobs []unique.Job) ([]unique.Next, error) {
 		results[i] = <-pending[i]
 	}
 	took := min(time.Duration(host.Clock()-began), retryPause)
-	time.Sleep(max(took, bus.BulkPause(&wiring.Node, took)))
+	time.Sleep(max(took, bus.BulkPause(wiring.Pace, took)))
 
 	for i := range results {
 		if results[i].Reply.Refusal != 0 {

@@ -19,7 +19,7 @@ var errNotCurrent = errors.New("the replica is not in sync")
 // RunSweeper removes stale reservations from the shards that this node leads (rule R73). It only saves space: a stale
 // reservation blocks no write. After a check, it also removes the former duplicates, which would slow lookups down.
 // On request, it sweeps any replica that is in sync.
-func RunSweeper(wiring *bus.Wiring) {
+func RunSweeper(wiring *Wiring, requests <-chan bus.SweepRequest) {
 	started := host.Clock()
 	sweptAt := map[int]int64{}
 	kept := map[int]unique.Counts{} // by the last sweep
@@ -30,13 +30,13 @@ func RunSweeper(wiring *bus.Wiring) {
 		request := bus.SweepRequest{Shard: -1}
 		select {
 		case <-ticks:
-		case request = <-wiring.Sweeps:
+		case request = <-requests:
 		}
 
 		all := wiring.State.Load().Constraints
 		var infos []bus.ReplicaInfo
 		if all.Revision > 0 || request.Done != nil {
-			infos = bus.InspectReplicas(&wiring.Replicas)
+			infos = bus.InspectReplicas(wiring.Replicas)
 		}
 
 		outcome := errNotCurrent
@@ -86,12 +86,12 @@ func RunSweeper(wiring *bus.Wiring) {
 
 // sweep deletes the stale reservations in a scan of shard s. If onlyShared is set, it examines only those with several
 // owners. It returns how many it has examined and kept.
-func sweep(wiring *bus.Wiring, s int, scan store.Scan, cursor store.Cursor, onlyShared bool) (kept uint64, err error) {
+func sweep(wiring *Wiring, s int, scan store.Scan, cursor store.Cursor, onlyShared bool) (kept uint64, err error) {
 	for left := cursor.Reserved; left > 0 && err == nil; {
 		var reservations []shard.Record
 		reservations, cursor, err = store.ReadUsers(scan, cursor, int(min(left, batchRecords)), batchBytes)
 		if err != nil {
-			bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, scan, err, store.IsCorruption(err))
+			bus.ReportReadError(wiring.Node, wiring.Replicas, s, scan, err, store.IsCorruption(err))
 			return 0, err
 		}
 		left -= uint64(len(reservations))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"tandem/node/bus"
@@ -31,7 +32,7 @@ type progress struct {
 
 // RunWalks does this node's part in checking and dropping constraints (rules R71, R72): it has each waiting shard that
 // it leads walked, one at a time, and confirms those without a conflict. It also creates a new cluster's constraints.
-func RunWalks(wiring *bus.Wiring) {
+func RunWalks(wiring *Wiring, raftEntries chan<- []byte, published *atomic.Pointer[[]bus.Walk]) {
 	var walks []bus.Walk
 	walking := false
 	reports := make(chan progress)
@@ -48,19 +49,19 @@ func RunWalks(wiring *bus.Wiring) {
 		}
 
 		state := wiring.State.Load()
-		if revision := state.Constraints.Revision; bus.IsFounding(&wiring.Node, state) {
+		if revision := state.Constraints.Revision; bus.IsFounding(wiring.Node, state) {
 			name := wiring.FirstUnique[revision]
 			if needs, _ := shard.VersionToAdd(&state.Constraints, name); needs <= state.Version {
-				bus.Offer(wiring.Views.Entries, views.CreateEntry(revision, name))
+				bus.Offer(raftEntries, views.CreateEntry(revision, name))
 			}
 			continue
 		}
 		walks = currentWalks(walks, state, wiring.Self)
-		wiring.Walks.Store(new(walks))
+		published.Store(new(walks))
 
 		for _, w := range walks {
 			if c := shard.ConstraintOn(&state.Constraints, w.Field); ticked && w.Done && w.Conflicts == 0 {
-				wiring.Views.Entries <- views.ConfirmEntry(&c, w.Shard) // if it is lost, the next tick repeats it
+				raftEntries <- views.ConfirmEntry(&c, w.Shard) // if it is lost, the next tick repeats it
 			}
 		}
 
@@ -97,7 +98,7 @@ func currentWalks(before []bus.Walk, state *views.State, self int) (walks []bus.
 }
 
 // walkShard passes the barrier of a check or a drop, and in a check reserves the values of the shard's users.
-func walkShard(wiring *bus.Wiring, all shard.Constraints, w bus.Walk, reports chan<- progress) {
+func walkShard(wiring *Wiring, all shard.Constraints, w bus.Walk, reports chan<- progress) {
 	var err error
 	w.Walk = textapi.Walk{Shard: w.Shard}
 	defer func() {
@@ -133,7 +134,7 @@ func walkShard(wiring *bus.Wiring, all shard.Constraints, w bus.Walk, reports ch
 		var users []shard.Record
 		users, cursor, err = store.ReadUsers(scan, cursor, batchRecords, batchBytes)
 		if err != nil {
-			bus.ReportReadError(&wiring.Node, &wiring.Replicas, w.Shard, scan, err, store.IsCorruption(err))
+			bus.ReportReadError(wiring.Node, wiring.Replicas, w.Shard, scan, err, store.IsCorruption(err))
 			return
 		}
 
@@ -172,7 +173,7 @@ func jobsFor(w *textapi.Walk, c shard.Constraint, users []shard.Record) (jobs []
 }
 
 // openScan opens a scan of a local replica, once RocksDB has the writes up to an LSN. The caller must close the scan.
-func openScan(wiring *bus.Wiring, s int, lsn uint64) bus.ShardScan {
+func openScan(wiring *Wiring, s int, lsn uint64) bus.ShardScan {
 	opened := make(chan bus.ShardScan, 1)
 	wiring.ByShard[s].Scans <- bus.ScanRequest{Shard: s, MinLSN: lsn, Opened: opened}
 

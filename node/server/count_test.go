@@ -26,8 +26,9 @@ func TestOnlyAServingReplicaJudgesTheIndex(t *testing.T) {
 		{0, email, 0, wire.Backfilling},
 		{0, email, email, 0},
 	} {
-		node := &nodetest.Unopened(0).Node
-		node.State.Store(&views.State{Indexes: c.enabled})
+		w := nodetest.Unopened(0)
+		node := &w.Node
+		w.Cluster.State.Store(&views.State{Indexes: c.enabled})
 		confirmed := make(chan shard.Reply, 1)
 		confirmed <- shard.Reply{Refusal: c.refusal}
 
@@ -48,9 +49,10 @@ func TestANewClusterDoesNotDenyItsFirstIndexes(t *testing.T) {
 		{"email", 0, wire.Backfilling}, {"email:unique", 0, wire.Backfilling},
 		{"email", 2, wire.NoIndex}, {"email:unique", 2, wire.NoIndex}, {"group", 0, wire.NoIndex},
 	} {
-		node := &nodetest.Unopened(0).Node
+		w := nodetest.Unopened(0)
+		node := &w.Node
 		node.FirstIndexes, node.FirstUnique, _ = shard.ParseIndexList(c.indexes)
-		node.State.Store(&views.State{IndexRevision: c.revision, Constraints: shard.Constraints{Revision: c.revision},
+		w.Cluster.State.Store(&views.State{IndexRevision: c.revision, Constraints: shard.Constraints{Revision: c.revision},
 			Starts: []views.Start{node.Start}})
 		confirmed := make(chan shard.Reply, 1)
 		confirmed <- shard.Reply{}

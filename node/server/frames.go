@@ -46,7 +46,7 @@ func serveFrames(c client, hello *wire.Message) {
 		close(finished)
 		<-conn.Done
 	}()
-	if unsubscribe := welcome(&wiring.Node, &wiring.Peers, &wiring.Clients, conn, hello); unsubscribe != nil {
+	if unsubscribe := welcome(wiring, conn, hello); unsubscribe != nil {
 		defer unsubscribe()
 	}
 
@@ -90,7 +90,7 @@ func serveFrames(c client, hello *wire.Message) {
 		if event != nil {
 			if event.Kind == replica.SnapshotBegun || event.Kind == replica.SnapshotCame {
 				free, total := store.DiskSpace(wiring.DB) // here, because a replica loop must not wait for the disk
-				event.Snapshot.Room = bus.RoomOf(&wiring.Storage, free, total)
+				event.Snapshot.Room = bus.RoomOf(wiring.Reclaimable, free, total)
 			}
 			addToBatch(wiring, r, event)
 		}

@@ -51,7 +51,7 @@ func acceptHello(c *client) *wire.Message {
 		rejection = checkCertificate(*c, hello)
 	}
 	if rejection == nil {
-		rejection = checkHello(&c.wiring.Node, &c.wiring.Peers, hello)
+		rejection = checkHello(c.wiring, hello)
 	}
 	if rejection != nil {
 		_, _ = c.raw.Write(codec.AppendFrame(nil, rejection)) // needs no deadline: the socket's buffer is still empty
@@ -62,12 +62,13 @@ func acceptHello(c *client) *wire.Message {
 }
 
 // checkHello checks a connection's first frame. It returns the frame that rejects it, or nil.
-func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message) *wire.Message {
+func checkHello(wiring *bus.Wiring, m *wire.Message) *wire.Message {
 	if m.Kind != wire.Hello {
 		text := fmt.Sprintf("expected hello (kind %d) first, found kind %d", wire.Hello, m.Kind)
 		return bus.ErrorFrame(m.ID, wire.BadRequest, text)
 	}
 
+	node := &wiring.Node
 	mine := bus.Handshake(node)
 	theirs := peer.Hear(m)
 
@@ -76,10 +77,11 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message) *wire.Message
 		mismatch = shard.OtherVersion
 		text = errCannotHide.Error()
 	}
-	bus.RecordRejection(peers, bus.Rejection{Peer: theirs.Role + " " + theirs.Name, Mismatch: mismatch, Text: text})
+	bus.RecordRejection(wiring.Rejected, bus.Rejection{Peer: theirs.Role + " " + theirs.Name, Mismatch: mismatch,
+		Text: text})
 	if mismatch == "" {
-		if bus.SharesRoster(node, &theirs) {
-			bus.AdoptRoster(node, theirs.Roster)
+		if bus.SharesRoster(node, &wiring.Membership, &theirs) {
+			bus.AdoptRoster(&wiring.Membership, theirs.Roster)
 		}
 		return nil
 	}
@@ -88,7 +90,7 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message) *wire.Message
 	isNode := theirs.Role == shard.RoleNode
 	outdated := shard.Predates(&mine, &theirs)
 	if outdated && isNode {
-		bus.LeaveOut(node, theirs.Name, theirs.Recovered)
+		bus.LeaveOut(node, &wiring.Membership, theirs.Name, theirs.Recovered)
 	}
 	if outdated || (isNode && shard.Predates(&theirs, &mine)) {
 		return peer.Introduce(wire.Welcome, m.ID, mine)
@@ -99,14 +101,14 @@ func checkHello(node *bus.Node, peers *bus.Peers, m *wire.Message) *wire.Message
 // welcome responds to an accepted hello. If the client is a gateway, welcome subscribes it to the views and returns the
 // function that unsubscribes it. If the node has not opened its data yet, or does not know its cluster yet, the client
 // is disconnected as soon as that changes, so that it repeats the handshake.
-func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.Conn, hello *wire.Message) func() {
+func welcome(wiring *bus.Wiring, conn *bus.Conn, hello *wire.Message) func() {
 	name := hello.Greeting.Role + " " + hello.Greeting.Name
 	info := bus.ConnInfo{Remote: conn.Raw.RemoteAddr().String(), Protocol: "frames", Caller: name,
 		OldGateway: !isFromNode(conn) && conn.Codec.Version() < capability.ClusterFrame}
-	clients.ConnEvents <- bus.ConnEvent{Raw: conn.Raw, Info: info}
+	wiring.ConnEvents <- bus.ConnEvent{Raw: conn.Raw, Info: info}
 
-	mine := bus.Handshake(node)
-	origin := node.Origin.Load()
+	mine := bus.Handshake(&wiring.Node)
+	origin := wiring.Origin.Load()
 
 	known := wire.StoreStart{}
 	var tally views.Tally
@@ -114,13 +116,13 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 	// Tell a dialling node which run of its process this node last heard of. If the dialling node's store has no record
 	// of that run, the store was restored to an earlier state (rule R23). The lookup must come before the current run
 	// is recorded.
-	if node.Started && other >= 0 {
-		status := bus.InspectViews(peers)
+	if wiring.Started && other >= 0 {
+		status := bus.InspectViews(&wiring.Peers)
 		if other < len(status.Known) && status.State.Members[other] == conn.Store {
 			known = wire.StoreStart(status.Known[other])
 			tally = status.Tallies[other]
 		}
-		peers.Views.Joins <- bus.PeerProcess{Member: conn.Store, Start: views.Start(hello.Greeting.Start)}
+		wiring.Views.Joins <- bus.PeerProcess{Member: conn.Store, Start: views.Start(hello.Greeting.Start)}
 	}
 
 	response := peer.Introduce(wire.Welcome, hello.ID, mine)
@@ -131,8 +133,8 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 	conn.Out <- bus.Responses{Message: response} // the first in the queue, so there is room
 
 	switch {
-	case !node.Started:
-		go forceReconnect(conn, node.Serving)
+	case !wiring.Started:
+		go forceReconnect(conn, wiring.Serving)
 		return nil
 	case len(mine.Founders) == 0:
 		go forceReconnect(conn, origin.Known)
@@ -141,8 +143,8 @@ func welcome(node *bus.Node, peers *bus.Peers, clients *bus.Clients, conn *bus.C
 	if other >= 0 {
 		return nil
 	}
-	clients.ViewSubscriptions <- bus.ViewSubscription{Conn: conn}
-	return func() { clients.ViewSubscriptions <- bus.ViewSubscription{Conn: conn, Cancel: true} }
+	wiring.ViewSubscriptions <- bus.ViewSubscription{Conn: conn}
+	return func() { wiring.ViewSubscriptions <- bus.ViewSubscription{Conn: conn, Cancel: true} }
 }
 
 // forceReconnect waits until trigger is closed, then tells the client to reconnect and closes its connection. It
@@ -178,7 +180,7 @@ func rejectPlaintext(c client, err error) {
 		return
 	}
 
-	bus.RecordRejection(&c.wiring.Peers, certRejection(c, tlsRequired))
+	bus.RecordRejection(c.wiring.Rejected, certRejection(c, tlsRequired))
 
 	var response []byte
 	if isText(plain.RecordHeader[0]) {
@@ -201,7 +203,7 @@ func checkCertificate(c client, m *wire.Message) *wire.Message {
 	text := c.certError
 	switch {
 	case text == "" && m.Kind == wire.Error: // the client rejects this node's certificate
-		bus.RecordRejection(&c.wiring.Peers,
+		bus.RecordRejection(c.wiring.Rejected,
 			bus.Rejection{Peer: c.identity.Role + " " + c.identity.Name, Mismatch: shard.OtherCertificate,
 				Text: m.Text, ByPeer: true})
 		return m
@@ -213,6 +215,6 @@ func checkCertificate(c client, m *wire.Message) *wire.Message {
 		return nil
 	}
 
-	bus.RecordRejection(&c.wiring.Peers, certRejection(c, text))
+	bus.RecordRejection(c.wiring.Rejected, certRejection(c, text))
 	return bus.ErrorFrame(m.ID, wire.WrongCertificate, text)
 }

@@ -23,7 +23,7 @@ func TestAHelloFromAcrossARecovery(t *testing.T) {
 		"a later client":     {role: shard.RoleClient, recovered: 9},
 	} {
 		w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
-		w.Origin.Store(&bus.Origin{Incarnation: [16]byte{1}, Recovered: 5})
+		w.Cluster.Origin.Store(&bus.Origin{Incarnation: [16]byte{1}, Recovered: 5})
 
 		theirs := bus.Handshake(&w.Node)
 		theirs.Role = c.role
@@ -31,7 +31,7 @@ func TestAHelloFromAcrossARecovery(t *testing.T) {
 		theirs.Recovered = c.recovered
 		theirs.Roster = shard.Roster{Revision: 3, Slots: []shard.Slot{{Name: "added", Status: shard.SlotActive}}}
 
-		rejection := checkHello(&w.Node, &w.Peers, peer.Introduce(wire.Hello, 1, theirs))
+		rejection := checkHello(w, peer.Introduce(wire.Hello, 1, theirs))
 		if accepted := rejection == nil; accepted != c.accepted {
 			t.Errorf("%s: accepted: got %v, want %v", name, accepted, c.accepted)
 		}

@@ -17,7 +17,8 @@ import (
 
 // serveIndexSearch is like serveSearch, but examines only the users whom indexes propose, and in all shards of the
 // frame together. It too stops after searchTime, however many shards are left.
-func serveIndexSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
+func serveIndexSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, pace bus.Pace, conn *bus.Conn,
+	m *wire.Message) {
 	if rejection := admitSearch(node, clients, conn, m); rejection != nil {
 		bus.Deliver(conn, bus.Responses{Message: rejection})
 		return
@@ -69,7 +70,7 @@ func serveIndexSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clien
 	for i := range shards {
 		store.CloseScan(shards[i].Scan)
 	}
-	pauseAfter(node, began)
+	pauseAfter(pace, began)
 	deliverPage(conn, encodePage(conn.Codec, response))
 }
 

@@ -37,7 +37,7 @@ func mustReserveFor(node *bus.Node, conn *bus.Conn, op wire.Op) bool {
 func writeForOldGateway(wiring *bus.Wiring, from bus.Caller, e *replica.Event) {
 	c := &e.Change
 	job := unique.Write(c.Op, &shard.Record{ID: c.ID, Email: c.Email, Group: c.Group})
-	reply := reserve.Run(wiring, job, c, e.Deadline).Reply
+	reply := reserve.Run(reserve.Wire(wiring), job, c, e.Deadline).Reply
 
 	m := &wire.Message{Kind: wire.Outcome, ID: from.ID}
 	peer.SetOutcome(m, &reply)

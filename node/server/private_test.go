@@ -18,8 +18,9 @@ func TestPrivateKeysTravelAheadOfUsers(t *testing.T) {
 		capability.PrivateAttributes:     {wire.Welcome, wire.Private, wire.Private, wire.Outcome},
 		capability.PrivateAttributes - 1: {wire.Welcome},
 	} {
-		node := &bus.Node{Private: new(atomic.Pointer[shard.Private])}
-		node.Private.Store(&shard.Private{Revision: 1})
+		private := new(atomic.Pointer[shard.Private])
+		private.Store(&shard.Private{Revision: 1})
+		node := &bus.Node{Private: bus.ReadOnly(private)}
 		near, far := net.Pipe()
 		codec, finished := wire.NewCodec().As(version), make(chan struct{})
 		conn := newConn(node, near, codec, &wire.Greeting{})
@@ -36,7 +37,7 @@ func TestPrivateKeysTravelAheadOfUsers(t *testing.T) {
 				break
 			}
 			if got = append(got, wire.Kind(body[1])); len(got) == 1 {
-				bus.AdoptPrivate(node, shard.Private{Revision: 2, Keys: []string{"pin"}})
+				bus.AdoptPrivate(private, shard.Private{Revision: 2, Keys: []string{"pin"}})
 				bus.Deliver(conn, bus.Responses{Message: &wire.Message{Kind: wire.Outcome}})
 				close(finished)
 			}

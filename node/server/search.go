@@ -23,7 +23,8 @@ const maxSearchPause = 4 * searchTime
 
 // serveSearch responds to a search with the matching users in the next part of its shard. It has the limits of a list,
 // and likewise responds only once the replica has confirmed that the scan has only committed writes (rules R1, R2).
-func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
+func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, pace bus.Pace, conn *bus.Conn,
+	m *wire.Message) {
 	if rejection := admitSearch(node, clients, conn, m); rejection != nil {
 		bus.Deliver(conn, bus.Responses{Message: rejection})
 		return
@@ -64,7 +65,7 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, c
 	}
 
 	store.CloseScan(scanned.Scan)
-	pauseAfter(node, began)
+	pauseAfter(pace, began)
 	deliverPage(conn, encodePage(conn.Codec, response))
 }
 
@@ -84,8 +85,8 @@ func admitSearch(node *bus.Node, clients *bus.Clients, conn *bus.Conn, m *wire.M
 
 // pauseAfter pauses in proportion to the work of a search since began. The client searches on when it gets the
 // response, so delaying that leaves the CPU to other requests.
-func pauseAfter(node *bus.Node, began time.Time) {
-	time.Sleep(min(bus.BulkPause(node, time.Since(began)), maxSearchPause))
+func pauseAfter(pace bus.Pace, began time.Time) {
+	time.Sleep(min(bus.BulkPause(pace, time.Since(began)), maxSearchPause))
 }
 
 // validateQuery returns the error frame for an invalid search, or nil.

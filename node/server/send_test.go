@@ -4,7 +4,6 @@ import (
 	"net"
 	"runtime"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"tandem/node/bus"
@@ -32,8 +31,7 @@ func TestConnectionBufferLimit(t *testing.T) {
 	}
 	wiring := &bus.Wiring{Node: bus.Node{Config: config.Config{BufferedPerConnMB: 1}},
 		Clients: bus.Clients{Buffered: make(chan struct{}, 1000), ConnEvents: make(chan bus.ConnEvent, 1)}}
-	wiring.Private = new(atomic.Pointer[shard.Private])
-	wiring.Private.Store(&shard.Private{})
+	wiring.Private = nodetest.Unopened(0).Private
 	conn := newConn(&wiring.Node, raw, wire.NewCodec(), &wire.Greeting{})
 	go sendResponses(&wiring.Node, &wiring.Clients, conn, make(chan struct{}))
 	frames, sent, open := make([]byte, 100<<10), 0, true

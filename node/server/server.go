@@ -124,7 +124,7 @@ func serveText(c client) {
 	}
 
 	if reason != "" {
-		bus.RecordRejection(&c.wiring.Peers, certRejection(c, reason))
+		bus.RecordRejection(c.wiring.Rejected, certRejection(c, reason))
 		_ = c.raw.SetDeadline(time.Now().Add(handshakeTimeout))
 		_, _ = c.in.ReadSlice('\n') // closing with unread input would reset the connection and lose the response
 		fmt.Fprintln(c.raw, admin.ErrorResponse{Error: reason, Expected: "a certificate of the role debug"}.Line())

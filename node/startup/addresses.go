@@ -9,8 +9,8 @@ import (
 	"tandem/shard"
 )
 
-// ownAddresses is bus.Node.OwnSince, with the settings for which it holds. It lets all nodes restart together with
-// settings in which every address is outdated (rule R103).
+// ownAddresses is bus.Membership.OwnSince, with the settings for which it holds. It lets all nodes restart together
+// with settings in which every address is outdated (rule R103).
 type ownAddresses struct {
 	Settings []shard.Slot `json:"settings"`
 	Since    uint64       `json:"since"`
@@ -27,9 +27,9 @@ func recallOwnSince(wiring *bus.Wiring) uint64 {
 	return saved.Since
 }
 
-// SaveOwnSince saves bus.Node.OwnSince, unless the store has it already.
+// SaveOwnSince saves bus.Membership.OwnSince, unless the store has it already.
 func SaveOwnSince(wiring *bus.Wiring) error {
-	since := *wiring.OwnSince.Load()
+	since := *wiring.Membership.OwnSince.Load()
 	if since >= recallOwnSince(wiring) {
 		return nil
 	}

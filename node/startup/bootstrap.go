@@ -39,7 +39,7 @@ func bootstrap(wiring *bus.Wiring, log wal.Log) ([]views.SavedEntry, wal.Log, er
 
 	for other, member := range wiring.Members {
 		if member.Name != wiring.Config.Name {
-			go pollPeer(&wiring.Node, &wiring.Peers, other, handshakes, done)
+			go pollPeer(&wiring.Node, links.WireDial(wiring), other, handshakes, done)
 		}
 	}
 
@@ -97,7 +97,7 @@ func awaitBootstrap(wiring *bus.Wiring, log wal.Log, founder bool, handshakes <-
 			if h.node >= 0 && h.node < layout.Nodes {
 				greetings[h.node] = h.greeting
 			}
-		case <-wiring.RosterChanged:
+		case <-wiring.Membership.Changed:
 		case <-ticker.C:
 			wiring.Log.Info("waiting for the other nodes before creating or joining the cluster", "reason", decision.Reason)
 		}
@@ -105,13 +105,14 @@ func awaitBootstrap(wiring *bus.Wiring, log wal.Log, founder bool, handshakes <-
 }
 
 // pollPeer dials a peer repeatedly and forwards its handshakes, until done is closed.
-func pollPeer(node *bus.Node, peers *bus.Peers, other int, handshakes chan<- peerHandshake, done <-chan struct{}) {
+func pollPeer(node *bus.Node, dial *links.DialWiring, other int, handshakes chan<- peerHandshake,
+	done <-chan struct{}) {
 	mine := func() shard.Greeting { return bus.Handshake(node) }
 	timeout := links.IdleTimeout(node.Config) + time.Duration(lag.MaxDelay) // no lag is known yet
 	for {
-		route := peer.RouteTo(peers.Book, shard.Slot{Name: node.Members[other].Name})
+		route := peer.RouteTo(dial.Book, shard.Slot{Name: node.Members[other].Name})
 		c := peer.Dial(route.Names, timeout, mine, route.Name, node.Certs)
-		if links.RecordDial(node, peers, route, c) == nil {
+		if links.RecordDial(node, dial, route, c) == nil {
 			c.Raw.Close()
 			select {
 			case handshakes <- peerHandshake{other, c.Theirs}:
@@ -132,7 +133,8 @@ var errNewSlot = errors.New("the node has learned its number in the cluster")
 
 // adoptStoredNumber sets this node's number and the cluster's original nodes from the store's identity, overriding the
 // settings. It does so only if the cluster's nodes have changed, because --nodes then only supplies addresses.
-func adoptStoredNumber(node *bus.Node) error {
+func adoptStoredNumber(wiring *bus.Wiring) error {
+	node := &wiring.Node
 	slot, resized := store.SlotOf(node.Identity)
 	founders := node.Identity.Ring
 	if !resized && founders != "" && config.Joins(node.Config) {
@@ -158,7 +160,7 @@ func adoptStoredNumber(node *bus.Node) error {
 	roster := peer.FoundingRoster(members)
 	node.Layout.Nodes = len(members)
 	node.Founders = roster.Slots
-	node.Roster.Store(&roster)
+	wiring.Membership.Roster.Store(&roster)
 	node.Handshake.Names = shard.NamesOf(roster.Slots)
 	node.Handshake.Ring = shard.RingHash(node.Handshake.Names)
 

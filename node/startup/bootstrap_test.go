@@ -72,9 +72,9 @@ func TestViewServicesAgree(t *testing.T) {
 		for j := range wirings {
 			wirings[i].Links[j].Store(bus.NewLink())
 		}
-		go disk.RunRocksDB(&wirings[i].Storage)
-		go disk.RunWAL(&wirings[i].Node, &wirings[i].Replicas, &wirings[i].Storage, nodetest.BeginWAL(t, wirings[i]))
-		go leadership.RunViewService(&wirings[i].Node, &wirings[i].Storage, &wirings[i].Peers)
+		go disk.RunRocksDB(disk.WireRocksDB(wirings[i]))
+		go disk.RunWAL(&wirings[i].Node, &wirings[i].Replicas, disk.WireWAL(wirings[i]), nodetest.BeginWAL(t, wirings[i]))
+		go leadership.RunViewService(&wirings[i].Node, leadership.WireViews(wirings[i]))
 	}
 	for i := range wirings {
 		start(i, members[i])
@@ -171,7 +171,7 @@ func TestAStoreNamesItsClusterBeforeItIsLoaded(t *testing.T) {
 	}
 
 	wiring := nodetest.Wiring(t, t.TempDir(), l, 2)
-	wiring.Origin.Store(&bus.Origin{Known: make(chan struct{})})
+	wiring.Cluster.Origin.Store(&bus.Origin{Known: make(chan struct{})})
 	wiring.Member = newMember(2)
 	entries := views.FoundingEntries(l, views.Bootstrap{Members: []uint64{newMember(0), newMember(1), wiring.Member}})
 	part := store.RaftPart(store.RaftFamilyID(wiring.DB), entries, nil)
@@ -207,10 +207,11 @@ func TestTakePlace(t *testing.T) {
 		{"a founder with other --nodes", store.Identity{Ring: "a,b,c,db-1", Slot: new(3)}, "", 3,
 			[]string{"a", "b", "c", "db-1"}, false},
 	} {
-		node := &nodetest.Unopened(1).Node
+		wiring := nodetest.Unopened(1)
+		node := &wiring.Node
 		node.Identity, node.Config.Join = c.identity, c.join
 
-		err := adoptStoredNumber(node)
+		err := adoptStoredNumber(wiring)
 		names := shard.NamesOf(node.Roster.Load().Slots)
 		if err != nil || node.Self != c.self || !slices.Equal(names, c.names) || mayFound(node) != c.mayFound {
 			t.Errorf("%s: got number %d among %v, may found: %t, error %v", c.what, node.Self, names, mayFound(node), err)
@@ -221,9 +222,10 @@ func TestTakePlace(t *testing.T) {
 		}
 	}
 
-	node := &nodetest.Unopened(1).Node
+	wiring := nodetest.Unopened(1)
+	node := &wiring.Node
 	node.Identity, node.Config.Join = store.Identity{Ring: "db-0,db-1,db-2"}, join
-	if err := adoptStoredNumber(node); !errors.Is(err, store.ErrOtherSettings) ||
+	if err := adoptStoredNumber(wiring); !errors.Is(err, store.ErrOtherSettings) ||
 		!strings.Contains(err.Error(), "without --join") {
 		t.Errorf("a founder with --join before any change: got %v, want advice to drop the flag", err)
 	}
@@ -252,7 +254,7 @@ func TestClaimSlot(t *testing.T) {
 		if c.slot != shard.NoNode {
 			slots[c.slot] = shard.Slot{Name: "db-3", Status: shard.SlotJoining}
 		}
-		bus.AdoptRoster(&wiring.Node, shard.Roster{Revision: uint64(revision), Slots: slots})
+		bus.AdoptRoster(&wiring.Membership, shard.Roster{Revision: uint64(revision), Slots: slots})
 
 		err := claimSlot(wiring)
 		identity, readErr := store.ReadIdentity(wiring.DB)

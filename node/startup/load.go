@@ -111,8 +111,8 @@ func loadViews(wiring *bus.Wiring, raft []views.SavedEntry) (views.Service, erro
 
 // publishViews adds the view service to wiring, and makes its cluster state the one that the loops start with.
 func publishViews(wiring *bus.Wiring, service views.Service) {
-	bus.RecordOrigin(wiring.Origin, service.State)
-	bus.AdoptStored(&wiring.Node, service.State.Topology.Roster)
-	wiring.State.Store(&service.State)
+	bus.RecordOrigin(wiring.Cluster.Origin, service.State)
+	bus.AdoptStored(&wiring.Node, &wiring.Membership, service.State.Topology.Roster)
+	wiring.Cluster.State.Store(&service.State)
 	wiring.Views = bus.NewViewService(service)
 }

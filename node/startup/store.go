@@ -116,7 +116,7 @@ func claimStore(wiring *bus.Wiring) error {
 	if err != nil {
 		return err
 	}
-	if err = adoptStoredNumber(&wiring.Node); err != nil {
+	if err = adoptStoredNumber(wiring); err != nil {
 		return err
 	}
 

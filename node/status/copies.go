@@ -44,37 +44,37 @@ func Copies(handles *bus.Replicas, storage *bus.Storage) []shard.KnownCopy {
 
 // RunMeasuring finds out what "node accept-loss" would keep of the corrupt copies that Copies asks about. Such a copy
 // takes no writes, so once is enough. After a failure, it is unknown until a later attempt succeeds.
-func RunMeasuring(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
+func RunMeasuring(node *bus.Node, handles *bus.Replicas, wiring *MeasuringWiring) {
 	failedAt := map[uint32]time.Time{}
 
-	for s := range storage.Measure {
-		id := store.FamilyID(storage.DB, s)
-		_, measured := (*storage.Measured.Load())[id]
+	for s := range wiring.Measure {
+		id := store.FamilyID(wiring.DB, s)
+		_, measured := (*wiring.Measured.Load())[id]
 		if at, failed := failedAt[id]; measured && (!failed || time.Since(at) < measureAgainAfter) {
 			continue
 		}
 
 		// If RocksDB rejects writes, its files still have all but the latest.
-		bus.PrioritizeShard(storage, s)
+		bus.PrioritizeShard(wiring.Priority, s)
 		for began := time.Now(); time.Since(began) < measureAgainAfter; time.Sleep(bus.DiskRetryInterval) {
 			if info, _ := bus.InspectReplica(handles, s); info.Unwritten == 0 {
 				break
 			}
 		}
-		_ = store.FlushShard(storage.DB, s)
+		_ = store.FlushShard(wiring.DB, s)
 
 		var extract store.DB
 		var left store.Leftover
-		dir, err := store.Extract(storage.DB, s, nil)
+		dir, err := store.Extract(wiring.DB, s, nil)
 		if err == nil {
-			extract, err = store.SalvageExtract(storage.DB, dir)
+			extract, err = store.SalvageExtract(wiring.DB, dir)
 		}
 		if err == nil {
 			left, _, _ = store.ReadLeftover(extract, s, false) // the result is usable without the metadata
 			store.Close(extract)
 		}
 		_ = os.RemoveAll(dir) // the next start tries again
-		if mark := storage.Marks[s]; mark.Accepting && mark.Copy == id {
+		if mark := wiring.Marks[s]; mark.Accepting && mark.Copy == id {
 			left, err = store.LoadLeftover(store.LeftoverPath(node.Config.Data, s))
 		}
 
@@ -86,8 +86,8 @@ func RunMeasuring(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 			node.Log.Error("cannot find out how much of a corrupt replica is readable", "shard", s, "error", err)
 		}
 
-		results := maps.Clone(*storage.Measured.Load())
+		results := maps.Clone(*wiring.Measured.Load())
 		results[id] = result
-		storage.Measured.Store(&results)
+		wiring.Measured.Store(&results)
 	}
 }

@@ -369,7 +369,7 @@ func withUnreachableShards(read func(s *scrape) []sample) func(s *scrape) []samp
 		}
 
 		unreachable := func(node int) bool {
-			return node != s.wiring.Self && !bus.Connected(&s.wiring.Peers, node)
+			return node != s.wiring.Self && !bus.Connected(s.wiring.Links, node)
 		}
 		for number := range s.wiring.Layout.Shards {
 			if holders := bus.Holders(&s.wiring.Node, number); unreachable(holders[0]) && unreachable(holders[1]) {

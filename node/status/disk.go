@@ -30,8 +30,8 @@ func QueryDisk(storage *bus.Storage) textapi.Disk {
 // DiskHang returns a reason for the node to be unready if a disk write hangs, and "" otherwise. Readiness normally
 // takes disk problems from the view service, but that service hears of a slow disk only if a neighbour's disk is
 // faster.
-func DiskHang(storage *bus.Storage) string {
-	if bus.Query(storage.DiskStats).Blocked > shard.StuckFor {
+func DiskHang(stats chan<- chan<- bus.DiskStats) string {
+	if bus.Query(stats).Blocked > shard.StuckFor {
 		return fmt.Sprintf("a disk write has taken more than %v, and no neighbour's disk is faster",
 			time.Duration(shard.StuckFor))
 	}

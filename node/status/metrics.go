@@ -89,14 +89,14 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 		s.requests, s.viewCounts = Totals(&wiring.Replicas)
 		s.views = bus.InspectViews(&wiring.Peers)
 		s.repairs = Repairs(&wiring.Node, s.replicas)
-		s.witness = Witnessing(&wiring.Node, &wiring.Replicas)
-		s.oneReplica = bus.QueryOneReplica(&wiring.Node)
-		health = Node(&wiring.Node, &wiring.Storage, &wiring.Peers, s.replicas, s.views)
+		s.witness = Witnessing(wiring)
+		s.oneReplica = bus.Query(wiring.OneReplica)
+		health = Node(&wiring.Node, WireReadiness(wiring), s.replicas, s.views)
 
 		s.disk = bus.Query(wiring.DiskStats)
 		s.conns = bus.Query(wiring.ConnStats)
 		s.store = store.ReadStats(wiring.DB)
-		s.room = bus.Room(&wiring.Storage)
+		s.room = bus.Room(wiring.DB, wiring.Reclaimable)
 	}
 	s.checks = readiness.NodeChecks(health)
 

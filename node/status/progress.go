@@ -27,7 +27,7 @@ type backupRepair struct {
 }
 
 // RunRepairProgress logs the progress and the end of the repairs of the shards that this node leads.
-func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
+func RunRepairProgress(node *bus.Node, handles *bus.Replicas, events chan<- []bus.WatchEvent) {
 	previous := map[string]backupRepair{} // by backup
 	ticks := time.NewTicker(progressInterval)
 
@@ -36,7 +36,7 @@ func RunRepairProgress(node *bus.Node, handles *bus.Replicas) {
 		list := Repairs(node, replicas)
 		for _, r := range list {
 			line := repairEvent{bus.WatchHeader{At: time.Now(), Event: "repair"}, r}
-			bus.Publish(&node.Events, bus.WatchEvent{Shard: r.Shard, Line: line})
+			bus.Publish(events, bus.WatchEvent{Shard: r.Shard, Line: line})
 		}
 
 		current := sumByBackup(previous, list, host.Clock())

@@ -274,13 +274,14 @@ func IndexNames(state *views.State, replicas []Replica) []string {
 }
 
 // Witnessing returns what this node stores as a witness, ordered by shard.
-func Witnessing(node *bus.Node, handles *bus.Replicas) textapi.Witness {
+func Witnessing(wiring *bus.Wiring) textapi.Witness {
+	node := &wiring.Node
 	w := textapi.Witness{
 		MaxBytes: node.Config.WitnessMB << 20,
 		Shards:   []textapi.Suffix{},
-		Pressed:  *node.Pressed.Load(),
+		Pressed:  *wiring.Pressed.Load(),
 	}
-	for _, info := range bus.InspectReplicas(handles) {
+	for _, info := range bus.InspectReplicas(&wiring.Replicas) {
 		r := &info.State
 		if r.Keeping == nil || r.Known && !shard.IsWitness(r.View, node.Self) {
 			continue

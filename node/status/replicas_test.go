@@ -91,7 +91,7 @@ func TestWitnessIsNotAReplica(t *testing.T) {
 		t.Errorf("got replicas %+v, want none", list)
 	}
 
-	got := Witnessing(&w.Node, &w.Replicas)
+	got := Witnessing(w)
 	if got.Bytes != 600 || got.MaxBytes != 2<<20 || len(got.Shards) != 2 ||
 		got.Shards[1] != (textapi.Suffix{Shard: 4, Epoch: 2, Writes: 5, Bytes: 300}) {
 		t.Errorf("got %+v, want shards 1 and 4 with 5 writes and 300 bytes each", got)
@@ -114,7 +114,8 @@ func TestStrandedBackupIsReported(t *testing.T) {
 			t.Errorf("fit %d: got %s by %q with %d copies", fit, r.Replication, r.Witness, r.Copies)
 		}
 
-		checks := readiness.NodeChecks(Node(&w.Node, &w.Storage, &w.Peers, list, bus.ViewsReport{}))
+		checks := readiness.NodeChecks(Node(&w.Node, &ReadinessWiring{Rejections: w.Rejections, DiskStats: w.DiskStats},
+			list, bus.ViewsReport{}))
 		if readiness.AwaitsOperator(checks) != (want != "") || !strings.Contains(checks[4].Reason, want) {
 			t.Errorf("fit %d: got check %+v, want reason %q", fit, checks[4], want)
 		}

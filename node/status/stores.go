@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -51,12 +52,12 @@ func unread(node *bus.Node, path string, health shard.CopyHealth) textapi.Store 
 // RunStoreMeasuring is like RunMeasuring, for the stores that AsideStores asks about. Another process opens them,
 // because RocksDB can abort on a full disk. That process writes into the store's directory, so it must not outlive this
 // run of the node: the next run, or "node recover", may move the store.
-func RunStoreMeasuring(node *bus.Node, storage *bus.Storage) {
+func RunStoreMeasuring(node *bus.Node, paths <-chan string, published *atomic.Pointer[map[string]textapi.Store]) {
 	runtime.LockOSThread() // Pdeathsig follows the thread, and a restart ends all threads but the one that calls exec
 	failedAt := map[string]time.Time{}
 
-	for path := range storage.MeasureStore {
-		results := maps.Clone(*storage.MeasuredStores.Load())
+	for path := range paths {
+		results := maps.Clone(*published.Load())
 		_, measured := results[path]
 		if at, failed := failedAt[path]; measured && (!failed || time.Since(at) < measureAgainAfter) {
 			continue
@@ -83,6 +84,6 @@ func RunStoreMeasuring(node *bus.Node, storage *bus.Storage) {
 		}
 
 		results[path] = found
-		storage.MeasuredStores.Store(&results)
+		published.Store(&results)
 	}
 }

@@ -26,7 +26,8 @@ const (
 
 // RunIndexer builds or clears indexes until every replica has exactly those that the cluster has enabled. The work is
 // split into small tasks, and each replica gets one task per round.
-func RunIndexer(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
+func RunIndexer(node *bus.Node, handles *bus.Replicas, pace bus.Pace, mayBeSparse <-chan struct{},
+	priority chan<- int) {
 	for {
 		interval := idleInterval
 
@@ -45,7 +46,7 @@ func RunIndexer(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 
 			stored, err := store.GetFrom(scanned.Scan, []byte(store.MetaIndexes))
 			isStored := err == nil && store.DecodeProgress(stored) == scanned.Indexes.Built
-			fitsFormat := task.Sparse == 0 || host.IsClosed(storage.MayBeSparse) // rule R111
+			fitsFormat := task.Sparse == 0 || host.IsClosed(mayBeSparse) // rule R111
 			canStart := isStored && fitsFormat && scanned.CanIndex
 			if canStart && task.Action == index.Fill {
 				var cursor store.Cursor
@@ -64,10 +65,10 @@ func RunIndexer(node *bus.Node, handles *bus.Replicas, storage *bus.Storage) {
 			case canStart:
 				handles.ByShard[s].IndexTasks <- bus.IndexTask{Shard: s, Task: task}
 				read := time.Since(began)
-				time.Sleep(min(indexPauseRatio*read+bus.BulkPause(node, indexCost*read), time.Second))
+				time.Sleep(min(indexPauseRatio*read+bus.BulkPause(pace, indexCost*read), time.Second))
 			}
 			// The replica's next task cannot start until RocksDB has the result of this one.
-			bus.PrioritizeShard(storage, s)
+			bus.PrioritizeShard(priority, s)
 		}
 
 		time.Sleep(interval)

@@ -38,7 +38,7 @@ func rejectsOnce(t *testing.T, slot shard.Index) {
 		loop.IndexTasks = make(chan bus.IndexTask, 1)
 		handles := bus.Replicas{ByShard: []*bus.ReplicaLoop{loop}}
 
-		DigestShard(&wiring.Node, &handles, 0, store.OpenScan(wiring.DB, 0), state, replica.Effect{})
+		DigestShard(&wiring.Node, &handles, bus.ReadOnly(wiring.CPU), 0, store.OpenScan(wiring.DB, 0), state, replica.Effect{})
 		if got := len(loop.IndexTasks); got != want {
 			t.Errorf("%+v: got %d rejections, want %d", state, got, want)
 		}
