@@ -87,7 +87,7 @@ func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool, m
 	for i := range r.nodes {
 		r.await(i, true)
 	}
-	router.AwaitConstraints(nodes, host.Clock()) // later views then count as changes
+	router.AwaitConstraints(nodes, host.Clock()+int64(deadline)) // later views then count as changes
 	return r
 }
 

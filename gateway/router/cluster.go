@@ -22,10 +22,10 @@ var noCluster [16]byte
 
 // clusterReport carries the incarnation and the roster (list of nodes) from a node's handshake to mergeReports.
 type clusterReport struct {
-	node        string
-	incarnation [16]byte
-	roster      shard.Roster
-	recovered   uint64
+	node        string          // its name
+	incarnation [16]byte        // noCluster if it has not joined one
+	roster      shard.Roster    // empty until the cluster's nodes have changed
+	recovered   uint64          // the epoch of the latest recovery that its state comes from, or 0
 	unlisted    bool            // the address is from a roster, and not in --nodes
 	done        chan<- struct{} // signaled once mergeReports has updated the ViewSet with this report
 }
@@ -35,14 +35,14 @@ type clusterReport struct {
 // says whether majorityTimeout has passed.
 func chooseCluster(router *Router, reports map[string]clusterReport, late bool) ViewSet {
 	set := *router.Views.Load()
-	set.Late = late
 
+	// Each node has a vote. Leave out a joining node that has not reported a cluster yet, so that it does not raise the
+	// number of votes needed for a majority.
 	var votes [][16]byte
 	for _, slot := range set.Topology.Slots {
-		// Leave out a joining node that has not reported a cluster yet, so that it does not raise the number of votes
-		// needed for a majority.
 		vote := reports[slot.Name].incarnation
-		if slot.Status != shard.SlotEmpty && (slot.Status != shard.SlotJoining || vote != noCluster) {
+		hasYetToJoin := slot.Status == shard.SlotJoining && vote == noCluster
+		if slot.Status != shard.SlotEmpty && !hasYetToJoin {
 			votes = append(votes, vote)
 		}
 	}
@@ -60,19 +60,20 @@ func chooseCluster(router *Router, reports map[string]clusterReport, late bool) 
 		chosen = uuid.MustParse(router.Config.Incarnation) // validated at start-up
 	}
 
-	if chosen != set.Cluster { // start over, because the old cluster's views and nodes do not apply to the new one
-		set = unheardSet(router, chosen, late)
+	// Start over if the known views and nodes are those of another cluster, or predate a recovery (rule R99).
+	if chosen != set.Cluster {
+		set = unheardSet(router, chosen)
 	}
-
-	for _, report := range reports { // the same goes for those from before a recovery (rule R99)
+	for _, report := range reports {
 		if report.incarnation == chosen && report.recovered > set.recovered {
 			private := set.Private
-			set = unheardSet(router, chosen, late)
+			set = unheardSet(router, chosen)
 			set.Private = private
 			set.recovered = report.recovered
 		}
 	}
 
+	// Adopt the latest roster.
 	for _, report := range reports {
 		served := report.incarnation == chosen && chosen != noCluster && report.recovered == set.recovered
 		if served && report.roster.Revision > set.Topology.Revision {
@@ -81,25 +82,27 @@ func chooseCluster(router *Router, reports map[string]clusterReport, late bool) 
 		}
 	}
 
+	set.Late = late
 	set.Reported = formatIncarnations(set.Topology.Slots, reports)
 	return set
 }
 
 // unheardSet returns what the settings say about a cluster whose nodes have reported nothing.
-func unheardSet(router *Router, cluster [16]byte, late bool) ViewSet {
+func unheardSet(router *Router, cluster [16]byte) ViewSet {
 	topology := shard.FoundingTopology(router.Layout, peer.FoundingRoster(router.Members).Slots)
 	views := make([]shard.View, router.Layout.Shards)
 	for s := range views {
 		views[s] = shard.InitialView(router.Layout, s)
 	}
 
-	return ViewSet{Cluster: cluster, Late: late, Views: views, Topology: topology}
+	return ViewSet{Cluster: cluster, Views: views, Topology: topology}
 }
 
 // isChoiceChanged reports whether the result of chooseCluster differs from the old set.
 func isChoiceChanged(old, set *ViewSet) bool {
-	return set.Cluster != old.Cluster || set.Reported != old.Reported || set.Topology.Revision != old.Topology.Revision ||
-		set.recovered != old.recovered
+	startsOver := set.Cluster != old.Cluster || set.recovered != old.recovered
+
+	return startsOver || set.Reported != old.Reported || set.Topology.Revision != old.Topology.Revision
 }
 
 // announceCluster logs the choice of a cluster, or the lack of one. If the choice differs from that in the old set, it
@@ -112,6 +115,7 @@ func announceCluster(router *Router, old *ViewSet, reports map[string]clusterRep
 	for _, report := range reports {
 		anyReported = anyReported || report.incarnation != noCluster
 	}
+	cannotChoose := set.Late && set.Cluster == noCluster && anyReported
 
 	switch {
 	case switched && old.Cluster != noCluster:
@@ -119,7 +123,7 @@ func announceCluster(router *Router, old *ViewSet, reports map[string]clusterRep
 			"incarnation", uuid.UUID(set.Cluster), "before", uuid.UUID(old.Cluster), "nodes", set.Reported)
 	case switched:
 		router.log.Info("serving a cluster", "incarnation", uuid.UUID(set.Cluster), "nodes", set.Reported)
-	case set.Late && set.Cluster == noCluster && set.Reported != old.Reported && anyReported:
+	case cannotChoose && set.Reported != old.Reported:
 		router.log.Warn("cannot determine which cluster to serve; choose one with --incarnation", "nodes", set.Reported)
 	}
 

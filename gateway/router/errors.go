@@ -50,6 +50,35 @@ var (
 	errClusterUnknown = errors.New("cluster unknown")    // the node or the gateway has no cluster yet
 )
 
+// The classes of errors that end a filtered count or list immediately, because every replica would return the same
+// error.
+var (
+	// ErrNoIndex means that the cluster lacks the index that a filter needs, or that a node is too old for any.
+	ErrNoIndex = errors.New("no index")
+
+	// ErrTooMany means that more than shard.MaxEmailMatches users of one shard have the filter's email, or that a
+	// scan is cheaper than the indexes of a search.
+	ErrTooMany = errors.New("too many matches")
+)
+
+// ErrBackfilling is the class of errors from a replica that is still building a filter's index.
+var ErrBackfilling = errors.New("backfilling")
+
+// rejectionClasses maps the error codes with which a node can reject a count or a list to their error classes. Building
+// an index (a backfill) counts as a persistent failure, since it takes far longer than a request's deadline.
+var rejectionClasses = map[wire.Code][]error{
+	wire.Stuck:       {errPersistent},
+	wire.NoIndex:     {ErrNoIndex},
+	wire.Backfilling: {ErrBackfilling, errPersistent},
+	wire.TooMany:     {ErrTooMany},
+}
+
+// IsFinal reports whether err, from a count or a list, is an error that every replica would return, so that a retry is
+// pointless.
+func IsFinal(err error) bool {
+	return errors.Is(err, ErrNoIndex) || errors.Is(err, ErrTooMany) || errors.Is(err, ErrNoSearch)
+}
+
 // UnreachableText describes a node that has had no connection for longer than unreachableAfter. A time follows it, not
 // a duration, so that the text stays the same throughout an outage.
 const UnreachableText = "has been unreachable since"
@@ -78,9 +107,8 @@ func FailureError(expired bool, cause error) error {
 	return fmt.Errorf("%w: %w", ErrUnavailable, cause)
 }
 
-// disconnectedError returns the error for requests to a node that has no connection. persistent says whether the node
-// has been disconnected for longer than unreachableAfter.
-func disconnectedError(down downtime, cause error, persistent bool) error {
+// disconnectedError returns the error for requests to a node that has no connection.
+func disconnectedError(down downtime, cause error) error {
 	route := down.route
 	if dial, ok := errors.AsType[*net.OpError](cause); ok && dial.Addr != nil && dial.Addr.String() == route.Address {
 		cause = dial.Err // do not repeat the address
@@ -97,7 +125,7 @@ func disconnectedError(down downtime, cause error, persistent bool) error {
 
 	state := "cannot be reached"
 	classes := []error{errLink, errNotSent}
-	if persistent {
+	if down.isPersistent {
 		state = UnreachableText + " " + down.since.UTC().Format(time.DateTime) + " UTC"
 		classes = append(classes, errPersistent)
 	}

@@ -15,8 +15,9 @@ func TestFailureMessages(t *testing.T) {
 		since: time.Date(2030, 1, 2, 4, 4, 5, 0, time.FixedZone("CET", 3600))}
 	cause := &net.OpError{Op: "dial", Net: "tcp", Addr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 7402},
 		Err: errors.New("connection refused")}
-	recent := disconnectedError(at, cause, false)
-	long := disconnectedError(at, cause, true)
+	recent := disconnectedError(at, cause)
+	at.isPersistent = true
+	long := disconnectedError(at, cause)
 	const passed, ahead = true, false
 	const where = "db-2 (127.0.0.1:7402) "
 	for _, c := range []struct {
@@ -43,7 +44,7 @@ func TestFailureMessages(t *testing.T) {
 func TestResolvedAddressIsReported(t *testing.T) {
 	cause := &net.OpError{Op: "dial", Net: "tcp", Addr: &net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 7400},
 		Err: errors.New("connection refused")}
-	got := disconnectedError(downtime{route: peer.Route{Name: "db-2", Address: "db-2:7400"}}, cause, false).Error()
+	got := disconnectedError(downtime{route: peer.Route{Name: "db-2", Address: "db-2:7400"}}, cause).Error()
 	if got != "db-2 (db-2:7400) cannot be reached: dial tcp 10.0.0.1:7400: connection refused" {
 		t.Errorf("got %q, want both the name and the resolved address", got)
 	}
@@ -51,7 +52,7 @@ func TestResolvedAddressIsReported(t *testing.T) {
 
 func TestCurrentAddressIsReportedAfterADialOfTheFormerOne(t *testing.T) {
 	down := downtime{route: peer.Route{Name: "db-2", Address: "former:7400"}, known: "current:7400"}
-	got := disconnectedError(down, errors.New("refused"), false).Error()
+	got := disconnectedError(down, errors.New("refused")).Error()
 	if want := "db-2 (current:7400) cannot be reached: also tried former:7400: refused"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

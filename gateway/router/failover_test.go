@@ -158,8 +158,10 @@ func (r *virtualRig) mergeVirtual(over <-chan struct{}) {
 		if err != nil {
 			r.t.Error(err)
 		}
-		set.Views = views
-		publishViews(r.router, set, len(changed) > 0)
+		if len(changed) > 0 {
+			set.Views = views
+			publishViews(r.router, set)
+		}
 	}
 }
 

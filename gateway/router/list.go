@@ -11,7 +11,9 @@ import (
 // readList serves a query from the shards' stored counts or from an index. It counts the users of each shard, plans the
 // page from those counts, and reads it from the nodes that supplied them.
 func readList(router *Router, j *Job) (err error) {
-	q, result := j.query, &j.Result
+	q := j.query
+	result := &j.Result
+
 	if j.counts.nodes == nil { // otherwise the attempt resumes after errLargePage
 		j.counts, err = CountAll(router, j.plan.indexed, j.excluded, j.turn, j.attemptEnd, j.Cancel)
 		endQueryPhase(j, PhaseCounts)
@@ -21,6 +23,8 @@ func readList(router *Router, j *Job) (err error) {
 	if err != nil || q.Search.Count {
 		return err
 	}
+
+	// A lookup by email was admitted without memory for a page, which it needs after all if it has many matches.
 	if !IsSmallLookup(j.counts) && j.admitted&CostPage == 0 {
 		return errLargePage
 	}
@@ -28,7 +32,7 @@ func readList(router *Router, j *Job) (err error) {
 
 	// An empty page would end paging by cursor early. So skip shards that were emptied after the count.
 	next := j.Shard
-	for again := true; again; again = q.Walk && len(result.Users) == 0 && next < router.Layout.Shards {
+	for {
 		var frames []NodeFrame
 		var failed int
 		frames, next = PlanPage(router.Layout, *q, next, j.counts)
@@ -36,10 +40,18 @@ func readList(router *Router, j *Job) (err error) {
 		if err != nil {
 			return retryWithout(router, j, frames[failed], err)
 		}
+		if !q.Walk {
+			return nil
+		}
+		if len(result.Users) > 0 || next >= router.Layout.Shards {
+			break
+		}
 	}
 
-	if n := len(result.Users); q.Walk && (n == int(q.Limit) || next < router.Layout.Shards) {
-		result.Next = api.EncodeCursor(result.Users[n-1].ID)
+	mayHaveMore := len(result.Users) == int(q.Limit) || next < router.Layout.Shards
+	if mayHaveMore {
+		last := &result.Users[len(result.Users)-1]
+		result.Next = api.EncodeCursor(last.ID)
 	}
 
 	return nil
@@ -49,16 +61,17 @@ func readList(router *Router, j *Job) (err error) {
 // cursor, the page starts in the shard numbered first. next is the first non-empty shard after the page, or l.Shards if
 // there is none.
 func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames []NodeFrame, next int) {
+	// Choose the shards of the page.
 	var segments []shard.Segment
 	var after []byte
 	cursorShard, _ := shard.ShardOf(l, q.After)
 	switch {
 	case !q.Walk:
 		segments = shard.PlanOffset(c.counts, q.Offset, q.Limit)
-	case q.After != "" && first == cursorShard && c.counts[first] > 0:
+	case q.After != "" && first == cursorShard && c.counts[first] > 0: // continue within the cursor's shard
 		segments = shard.PlanAfter(c.counts, first, q.Limit)
 		after = []byte(q.After)
-	default:
+	default: // begin with the shard's first user, as if the earlier shards were empty
 		fromFirst := append(make([]uint64, first), c.counts[first:]...)
 		segments = shard.PlanOffset(fromFirst, 0, q.Limit)
 	}
@@ -109,7 +122,8 @@ func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, d
 	for i, page := range responses {
 		requested := frames[i].message
 		n := uint64(len(page.Records))
-		if page.Kind != wire.Page || page.Shard != requested.Shard || n > requested.Limit || page.Users < n {
+		isRequested := page.Kind == wire.Page && page.Shard == requested.Shard
+		if !isRequested || n > requested.Limit || n > page.Users {
 			node := router.Views.Load().Nodes[frames[i].node].Name
 			return nil, 0, i, fmt.Errorf("%s did not return the requested page of users", node)
 		}
@@ -118,7 +132,7 @@ func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, d
 		room := limit - uint64(len(users))
 		users = append(users, page.Records[:min(n, room)]...)
 	}
-	return users, total, -1, nil
+	return users, total, 0, nil
 }
 
 // pagesFromCounts builds the responses to a page's frames from the users that the nodes sent along with their counts,
@@ -136,4 +150,22 @@ func pagesFromCounts(frames []NodeFrame, c ShardCounts) (pages []*wire.Message) 
 			Records: users[m.Offset:end]})
 	}
 	return pages
+}
+
+// maxLookupUsers is the number of matches up to which a lookup by email is about as cheap as a few reads by id.
+const maxLookupUsers = 8
+
+// IsLookup reports whether a filter is a lookup by email, which usually selects at most one user.
+func IsLookup(f shard.Filter) bool { return f.Fields&shard.HasEmail != 0 }
+
+// IsSmallLookup reports whether the counts are those of a lookup with few matches.
+func IsSmallLookup(c ShardCounts) bool { return IsLookup(c.filter) && c.Total <= maxLookupUsers }
+
+// newQuery returns the message for a count or a list. The message has the kind plain if the filter f is empty, and the
+// kind filtered otherwise.
+func newQuery(plain, filtered wire.Kind, f shard.Filter) *wire.Message {
+	if f.Fields == 0 {
+		return &wire.Message{Kind: plain}
+	}
+	return &wire.Message{Kind: filtered, Fields: f.Fields, Record: wire.Record{Email: f.Email, Group: f.Group}}
 }

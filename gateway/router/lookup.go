@@ -15,7 +15,8 @@ import (
 // LookupWave is NextWave for the reads of the users who can have the ids and unique values that a query requires.
 func LookupWave(router *Router, last *Wave, j *Job) *Wave {
 	w := NextWave(last, len(j.plan.lookups))
-	w.Cancel, w.Expires = j.Cancel, j.caller.Began+int64(j.caller.Timeout)
+	w.Cancel = j.Cancel
+	w.Expires = j.caller.Began + int64(j.caller.Timeout)
 	j.wave = w
 
 	for i, l := range j.plan.lookups {
@@ -46,27 +47,34 @@ func finishLookup(router *Router, j *Job) error {
 		matcher = search.NewMatcher(new(j.plan.rest))
 	}
 
-	found, page := make([]string, 0, 2), make([]ranked, 0, 2)
+	// Collect the users who match the rest of the query. Several lookups may have found the same one.
+	found := make([]string, 0, 2) // the ids of all matches
+	page := make([]ranked, 0, 2)  // the matches that follow the cursor
 	cursor := storedRank(router.Layout, q.After)
 	for i := range w.Operations {
 		got := w.Operations[i].Outcome.Message
-		isNew := got.Result == wire.Found && !slices.Contains(found, got.Record.ID)
-		if !isNew || (matcher != nil && !search.Matches(matcher, (*shard.Record)(&got.Record))) {
+		if got.Result != wire.Found || slices.Contains(found, got.Record.ID) {
+			continue
+		}
+		if matcher != nil && !search.Matches(matcher, (*shard.Record)(&got.Record)) {
 			continue
 		}
 		found = append(found, got.Record.ID)
 
 		if q.Search.Order != "" { // the matcher has applied the cursor
-			page = append(page, ranked{bytes.Clone(matcher.Rank), got.Record})
+			page = append(page, ranked{rank: bytes.Clone(matcher.Rank), user: got.Record})
 		} else if rank := storedRank(router.Layout, got.Record.ID); q.Offset == 0 && bytes.Compare(rank, cursor) > 0 {
-			page = append(page, ranked{rank, got.Record})
+			page = append(page, ranked{rank: rank, user: got.Record})
 		}
 	}
-
 	j.Result.Total += uint64(len(found))
+
+	// If the query has other alternatives, a search continues with those. It must leave out the users who were found
+	// here, because they may satisfy those too.
 	if j.plan.others != nil {
-		j.lookedUp, j.terms = append([]ranked{}, page...), j.plan.others
-		for _, id := range found { // such a user may satisfy another alternative too
+		j.lookedUp = append([]ranked{}, page...) // not nil, even without a match
+		j.terms = j.plan.others
+		for _, id := range found {
 			j.terms = append(j.terms, search.Term{Field: "id", Op: search.NotEqual, Value: search.Quote(id), Then: 1})
 		}
 		return errReplan

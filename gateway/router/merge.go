@@ -1,7 +1,6 @@
 package router
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -20,9 +19,9 @@ const maxListed = 10_000
 // scan is how far a search has examined the users, and what it has found. Each response says how far it got. So no
 // user is skipped, even if the next part comes from another replica or another plan.
 type scan struct {
-	shards []remainder
-	count  uint64
-	wasted uint64 // the sum of the responses' wire.Message.Wasted
+	shards []remainder // by shard; nil until the search starts
+	count  uint64      // the number of matches so far
+	wasted uint64      // the sum of the responses' wire.Message.Wasted
 
 	// best has the first matches so far, in order: at most a page and one more. That one is a bound, beyond which nodes
 	// and the router discard matches. So a match may only give way to an earlier one, or a page would skip users. For
@@ -34,12 +33,7 @@ type scan struct {
 type remainder struct {
 	after string // an id, in the stored order
 	above string // a rank, in the query's order
-	done  bool
-}
-
-type ranked struct {
-	rank []byte
-	user wire.Record
+	done  bool   // none remain that the page could use
 }
 
 // startScan sets a job's remainders to the users who follow its cursor, unless an earlier attempt has.
@@ -55,23 +49,29 @@ func startScan(l shard.Layout, j *Job) {
 	j.scan.shards[j.Shard].after = j.query.After
 }
 
-// advanceScan advances a scan by the responses of a step. It returns their users, even with an error. failed is then
-// the index of the frame that caused it.
-func advanceScan(progress *scan, step scanStep) (users []wire.Record, failed int, err error) {
-	for i, hits := range step.responses {
-		m := step.frames[i].message
+// advanceScan advances a scan by the responses of an exchange. It returns their users, even with an error. failed is
+// then the index of the frame that caused it.
+func advanceScan(progress *scan, got endedExchange) (users []wire.Record, failed int, err error) {
+	for i, hits := range got.responses {
+		m := got.frames[i].message
 		if m.Kind == wire.ListBy && hits.Kind == wire.Page {
 			hits = pageAsHits(hits, m.Limit, len(progress.shards))
 		}
 		if !answers(hits, m) {
-			node := step.nodes[step.frames[i].node].Name
+			node := got.nodes[got.frames[i].node].Name
 			return users, i, fmt.Errorf("%s did not return the requested search results", node)
 		}
 
-		after, above := string(hits.After), string(hits.Rank)
+		// A response says how far it got by an id in After, and by a rank. But if a single shard was searched in the
+		// query's order, the rank is in After, and there is no id.
+		after := string(hits.After)
+		above := string(hits.Rank)
 		if m.Set == nil && m.Selection != nil && search.IsRanked((*search.Query)(m.Selection)) {
-			after, above = "", after
+			above = after
+			after = ""
 		}
+
+		// The node has stopped in hits.Shard, and has finished the frame's earlier shards.
 		for _, s := range shardsOf(m) {
 			rest := &progress.shards[s]
 			rest.above = max(rest.above, above)
@@ -87,7 +87,7 @@ func advanceScan(progress *scan, step scanStep) (users []wire.Record, failed int
 		}
 	}
 
-	return users, step.failed, step.err
+	return users, got.failed, got.err
 }
 
 // pageAsHits returns a page of the users with an email or group as the response to a search.
@@ -97,7 +97,7 @@ func pageAsHits(page *wire.Message, limit uint64, shards int) *wire.Message {
 	if n > 0 {
 		hits.After = []byte(page.Records[n-1].ID)
 	}
-	if hits.More && page.Users*uint64(shards) > maxListed {
+	if hits.More && page.Users*uint64(shards) > maxListed { // the other shards have about as many
 		hits.Code = wire.TooMany
 	}
 
@@ -135,15 +135,15 @@ func hasRankedUsersLeft(progress *scan) bool {
 	return false
 }
 
-// firstUnfinished returns the first shard that has users left to examine, or -1.
-func firstUnfinished(progress *scan) int {
+// firstUnfinished returns the first shard that has users left to examine, if there is one.
+func firstUnfinished(progress *scan) (first int, found bool) {
 	for s, rest := range progress.shards {
 		if !rest.done {
-			return s
+			return s, true
 		}
 	}
 
-	return -1
+	return 0, false
 }
 
 // addMatch adds a user to a scan. It copies the texts, which share their memory with the whole frame.
@@ -153,32 +153,6 @@ func addMatch(progress *scan, user wire.Record, rank []byte) {
 	}
 	progress.best = append(progress.best, ranked{rank: rank, user: user})
 	progress.count++
-}
-
-// firstRanked sorts matches, and keeps the first n. Two plans may have found the same one.
-func firstRanked(matches []ranked, n int) []ranked {
-	slices.SortFunc(matches, func(a, b ranked) int { return bytes.Compare(a.rank, b.rank) })
-	matches = slices.CompactFunc(matches, func(a, b ranked) bool { return bytes.Equal(a.rank, b.rank) })
-
-	return slices.Delete(matches, min(len(matches), n), len(matches))
-}
-
-// matchesThrough returns how many matches, which are sorted by storedRank, are in the shards up to and including s.
-func matchesThrough(matches []ranked, s int) (n int) {
-	for n < len(matches) && int(binary.BigEndian.Uint16(matches[n].rank)) <= s {
-		n++
-	}
-
-	return n
-}
-
-// matchesUpTo returns how many sorted matches have at most some rank.
-func matchesUpTo(matches []ranked, rank string) (n int) {
-	for n < len(matches) && string(matches[n].rank) <= rank {
-		n++
-	}
-
-	return n
 }
 
 // frontier returns the id of a user up to whom all have been examined.
@@ -196,59 +170,27 @@ func frontier(progress *scan) (id string) {
 // finishScan returns the matches for a job's page. It sets the total, and the cursor of a scan that ends early.
 func finishScan(j *Job) ([]ranked, error) {
 	page := j.scan.best
-	if s := firstUnfinished(&j.scan); s >= 0 { // only a scan without an order ends early
+	if s, endsEarly := firstUnfinished(&j.scan); endsEarly { // only a scan without an order does
 		page = page[:matchesThrough(page, s)]
 
-		// A response for several shards does not say where the finished ones end.
+		// A response for several shards does not say where the finished ones end. Let each end at its last match, so
+		// that the cursor follows the whole page.
 		for _, r := range page {
-			if rest := &j.scan.shards[binary.BigEndian.Uint16(r.rank)]; rest.done {
+			itsShard := binary.BigEndian.Uint16(r.rank) // see storedRank
+			if rest := &j.scan.shards[itsShard]; rest.done {
 				rest.after = r.user.ID
 			}
 		}
 		j.Result.Next = api.EncodeCursor(frontier(&j.scan))
 	}
 
-	expectsLookup := j.plan.field != "" && !j.query.Walk
+	expectsLookup := j.plan.unverified != "" && !j.query.Walk
 	isInconclusive := len(page) == 0 && j.Result.Next != ""
 	if expectsLookup && isInconclusive { // the caller would conclude that nobody has the value
-		return nil, notVerifiedError(j.plan.field)
+		return nil, notVerifiedError(j.plan.unverified)
 	}
 
 	j.Result.Total += j.scan.count
 
 	return page, nil
-}
-
-// setPage puts the first of some matches and of Job.lookedUp in the result of a job, with a cursor if there are more.
-func setPage(j *Job, page []ranked) {
-	q := j.query
-	page = firstRanked(append(page, j.lookedUp...), int(q.Limit)+1)
-	if len(page) > int(q.Limit) {
-		page = page[:q.Limit]
-		j.Result.Next = api.EncodeCursor(page[q.Limit-1].user.ID)
-		if q.Search.Order != "" {
-			j.Result.Next = api.EncodeRank(&q.Search, page[q.Limit-1].rank)
-		}
-	}
-
-	listed := map[string]bool{}
-	for _, r := range page {
-		if !listed[r.user.ID] {
-			j.Result.Users = append(j.Result.Users, r.user)
-		}
-		if q.Search.Order != "" { // only then can a user have two ranks
-			listed[r.user.ID] = true
-		}
-	}
-}
-
-// storedRank returns bytes that compare like the places of users in a list without an order: two for the shard, and
-// then the key. The empty id comes first.
-func storedRank(l shard.Layout, id string) []byte {
-	if id == "" {
-		return nil
-	}
-	s, bucket := shard.ShardOf(l, id)
-
-	return shard.AppendKey(binary.BigEndian.AppendUint16(nil, uint16(s)), bucket, id)
 }

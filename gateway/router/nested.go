@@ -51,7 +51,7 @@ func startNestedWave(router *Router, w *Wave, i int, next unique.Next, p *pass) 
 		}
 
 		result <- Do(router, inner, began)
-		w.replies <- reply{err: errUnfinished, to: to}
+		w.replies <- reply{err: errUnfinished, to: to} // only wakes Do, which ignores the error
 	}()
 }
 

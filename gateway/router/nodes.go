@@ -75,12 +75,14 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 	old := router.Views.Load()
 	tick := max(router.Config.Silence/silenceTicks, time.Millisecond)
 
+	// After a recovery, every link is replaced, so that each node is checked in a new handshake.
 	startsOver := set.forgotAt > old.forgotAt || set.recovered > old.recovered
 
 	if set.Cluster == old.Cluster {
 		set.Removed = removedNodes(old, set.Topology.Slots)
 	}
 
+	// Give each node number its links. A node that has kept its number keeps them too.
 	var started, retired []*Link
 	set.Nodes = make([]Node, shard.MaxNodes)
 	for node := range set.Nodes {
@@ -112,7 +114,7 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 	for _, link := range retired {
 		close(link.retired)
 	}
-	publishViews(router, set, true)
+	publishViews(router, set)
 
 	for _, link := range started {
 		running[link.name]++

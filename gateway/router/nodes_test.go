@@ -83,7 +83,7 @@ func TestRejectionAfterAMoveAwaitsTheEarlierAttempt(t *testing.T) {
 		}
 		first := <-former.requests
 		set.Views = []shard.View{{Epoch: 9, Leader: 3, Backup: 4}}
-		publishViews(router, set, true)
+		publishViews(router, set)
 		respond(<-current.requests, wire.Exists)
 		respond(first, wire.Created)
 	}()

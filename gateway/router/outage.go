@@ -26,11 +26,11 @@ const (
 
 // outage reports a failed dial or the end of a connection.
 type outage struct {
-	node     string
-	kind     string // one of the kinds above, or a shard.Misfit
-	err      error
+	node     string        // its name
+	kind     string        // one of the kinds above, or a shard.Misfit
+	err      error         // the cause
 	lifetime time.Duration // how long the connection lasted; 0 for a failed dial
-	at       time.Time
+	at       time.Time     // when the link noticed it
 }
 
 // outageKind classifies the error of a dial or a connection.
@@ -76,7 +76,7 @@ func shouldLog(o, last outage, started time.Time) bool {
 	case o.kind == outageUndecided && uptime <= majorityTimeout, o.kind == outageUnresolved && uptime <= resolveGrace:
 		return false // these two kinds of outage are normal during start-up
 	case o.kind != last.kind || o.lifetime > stableAfter:
-		return true
+		return true // the cause has changed, or the node had recovered
 	}
 
 	return isMismatch(o) && sinceLast > mismatchLogInterval
@@ -84,5 +84,9 @@ func shouldLog(o, last outage, started time.Time) bool {
 
 // isMismatch reports whether an outage is a rejected handshake.
 func isMismatch(o outage) bool {
-	return o.kind != outageLost && o.kind != outageUndecided && o.kind != outageUnresolved && o.kind != outageUndecodable
+	switch o.kind {
+	case outageLost, outageUndecided, outageUnresolved, outageUndecodable:
+		return false
+	}
+	return true
 }

@@ -5,6 +5,8 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/internal/capability"
+	"tandem/internal/host"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -19,10 +21,40 @@ const (
 // outgoing tracks the requests that a session has sent.
 type outgoing struct {
 	pending   map[uint64]request // by frame id
-	lastID    uint64
-	scratch   *wire.Message // a copy of the message being encoded, because the original is read-only
-	heldFor   uint64        // the id of the frame whose response ends the current hold on requests; 0 for none
-	holdTimer *time.Timer   // releases the held requests after maxHold
+	lastID    uint64             // the id of the latest frame
+	scratch   *wire.Message      // a copy of the message being encoded, because the original is read-only
+	heldFor   uint64             // the id of the frame whose response ends the current hold on requests; 0 for none
+	holdTimer *time.Timer        // releases the held requests after maxHold
+}
+
+// encodeRequests appends the frames of request r and of those queued behind it, up to about wire.PageBytes. It uses r
+// to hold each of them. A request that cannot be sent gets its reply immediately.
+func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *request) []byte {
+	now := host.Clock()
+	version := s.codec.Version()
+
+	for {
+		m := r.message
+		usesIndex := m.Kind == wire.CountBy || m.Kind == wire.ListBy
+		switch {
+		case m.Kind == wire.Changes && version < capability.ChangesFrames:
+			failRequest(r, outdatedError(link.name, "a change feed; upgrade the nodes", errOutdated))
+		case usesIndex && version < capability.IndexFrames:
+			failRequest(r, outdatedError(link.name, "indexes, so the nodes must be upgraded first", ErrNoIndex))
+		case m.Kind == wire.Search && version < searchVersion(m):
+			failRequest(r, outdatedError(link.name, "this search, so the nodes must be upgraded first", ErrNoSearch))
+		case version < capability.AttributeFrames && shard.NeedsAttributes(m.Op, m.Record.Attributes):
+			r.reply <- reply{message: withoutAttributes(), attempt: r.attempt, to: r.to}
+		case len(out.pending) >= maxPending:
+			failRequest(r, queueFullError(link.name))
+		default:
+			frames = s.codec.AppendFrame(frames, addPending(out, r, s, now))
+		}
+
+		if len(frames) > wire.PageBytes || !pollRequest(link, r) {
+			return frames
+		}
+	}
 }
 
 // addPending assigns a frame id to a request and records it as pending. It returns the message to encode, which is

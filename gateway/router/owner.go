@@ -10,12 +10,13 @@ type Gate struct {
 
 // Metrics receives a router's measurements. Its functions are called concurrently, and must not block.
 type Metrics struct {
-	Attempts      func(n float64) // a get or a write has finished after n attempts
-	Retried       func(reason string)
-	ViewChanged   func(reason string)
-	LinksUp       func(node string, delta float64)
-	LinksRejected func(node string, reason shard.Misfit, delta float64)
-	NodeLeft      func(node string)
+	Attempts    func(n float64)     // a get or a write has finished after n attempts
+	Retried     func(reason string) // reason is one of RetryReasons
+	ViewChanged func(reason string) // reason is one of shard.ViewChangeNames
+
+	LinksUp       func(node string, delta float64)                      // adds to a node's open connections
+	LinksRejected func(node string, reason shard.Misfit, delta float64) // adds to its links whose handshake failed
+	NodeLeft      func(node string)                                     // its last link has ended
 }
 
 // NoMetrics returns Metrics that discard all measurements.

@@ -12,7 +12,7 @@ func adjustPace(link *Link, before admit.Pace, pending map[uint64]request, batch
 	for _, m := range batch {
 		// wire.Busy does not count: it can concern one shard, or only large writes.
 		overdue := m.Kind == wire.Error && m.Code == wire.Overdue
-		if overdue || (m.Kind == wire.Outcome && pace != admit.Pace{}) {
+		if overdue || (m.Kind == wire.Outcome && isPaced(pace)) {
 			pace = admit.Adjust(pace, pending[m.ID].written, host.Clock(), overdue)
 		}
 	}
@@ -22,6 +22,9 @@ func adjustPace(link *Link, before admit.Pace, pending map[uint64]request, batch
 	}
 	return pace
 }
+
+// isPaced reports whether a pace is in force.
+func isPaced(pace admit.Pace) bool { return pace != admit.Pace{} }
 
 // pacedTime returns when an attempt that is ready at the given time may be sent to a node. That is later only if the
 // link that carries the node's first attempts has a pace.

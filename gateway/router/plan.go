@@ -2,14 +2,11 @@ package router
 
 import (
 	"slices"
-	"strconv"
-	"strings"
 	"unicode/utf8"
 
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/search"
-	"tandem/shard/unique"
 )
 
 // Source says where the users of a query come from.
@@ -18,44 +15,17 @@ type Source string
 // The sources.
 const (
 	FromUnique Source = "unique" // a read by id, or the reservation of a unique value
-	FromIndex  Source = "index"
+	FromIndex  Source = "index"  // the index on email or group, or field indexes
 	FromShards Source = "shards" // all users in their stored order, and their stored counts
-	FromScan   Source = "scan"
-)
-
-// Step is what the caller of Advance does next.
-type Step uint8
-
-// The steps. For the unexported ones, the caller only calls Job.Read.
-const (
-	noStep     Step = iota
-	StepAdmit       // wait until work of Job.Cost may begin
-	StepLookup      // pass LookupWave to Do, and then call Job.Read
-	stepList
-	stepScan
-)
-
-// readers has the Job.Read of each step.
-var readers = [...]func(*Router, *Job) error{StepLookup: finishLookup, stepList: readList, stepScan: readScan}
-
-// Cost is a kind of work that the caller may want to limit.
-type Cost uint8
-
-// The costs, in the order in which they are admitted.
-const (
-	CostRead   Cost = 1 << iota // Job.Lookups times two reads by id
-	CostLookup                  // a request to all shards, for few users
-	CostList                    // any other request to all shards
-	CostPage                    // memory for a page, in addition to one of those two
-	CostScan                    // a scan that may examine all users, instead of the others
+	FromScan   Source = "scan"   // all users, each of whom the nodes test
 )
 
 // plan says how to serve a query.
 type plan struct {
 	source  Source
-	step    Step  // reads the source; with noStep, the result is empty
-	refusal error // ends the query instead of a step
-	costs   Cost
+	step    Step         // reads the source; with noStep, the result is empty
+	refusal error        // ends the query instead of a step
+	costs   Cost         // what must be admitted before the step
 	start   string       // the id whose shard is read first, if any
 	lookups []lookup     // what FromUnique reads
 	indexed shard.Filter // what the query requires of the email and the group
@@ -70,97 +40,8 @@ type plan struct {
 	cursorIfFull bool // a lookup that fills its page returns a cursor, like any list
 	literalPlus  bool // a + in a unique value is read as a plus, although it may stand for a space
 
-	field string // the constraint under which the query requires a value, if it is not verified
-}
-
-// uniqueField is a field, as in a term, with the constraint that applies to it.
-type uniqueField struct {
-	path string
-	shard.Constraint
-}
-
-// appendUniqueFields appends the fields of some constraints, which are sorted by field and then by age.
-func appendUniqueFields(fields []uniqueField, constraints []shard.Constraint) []uniqueField {
-	previous := ""
-	for _, c := range constraints {
-		field := shard.FieldOf(c.Field)
-		if c.State == shard.Dropping || field == previous { // a field's earlier options still apply (rule R89)
-			continue
-		}
-		previous = field
-		if key, isAttribute := strings.CutPrefix(field, shard.AttributePrefix); isAttribute {
-			field = search.Path("", key)
-		}
-		fields = append(fields, uniqueField{path: field, Constraint: c})
-	}
-
-	return fields
-}
-
-// requirements are the values that all users of a query have, and by which a source other than a scan can find them.
-type requirements struct {
-	terms []search.Term // those of the query; they ignore case where a field's constraint does
-
-	hasEmptyValue bool        // the query selects users by the empty value of a unique field; nothing else is set
-	unique        uniqueValue // its field is "" if there is none
-
-	indexed       shard.Filter // what the email or group index can find
-	indexedTerms  int          // how many of the terms that covers
-	caselessEmail bool         // the email is compared without the case of any letter, not only of A to Z
-}
-
-// uniqueValue is a value that a query requires of a unique field.
-type uniqueValue struct {
-	field       string // the constraint, with its options
-	canonical   string
-	term        int  // the index of the term that requires it
-	isVerified  bool // the constraint can serve a lookup
-	hasElements bool // the constraint applies to each element of an array
-}
-
-// findRequirements returns the requirements of a job's query. Of several unique values, it prefers a verified one.
-func findRequirements(j *Job, uniques []uniqueField) requirements {
-	need := requirements{terms: j.terms}
-	for _, u := range uniques {
-		if slices.Contains(j.query.Empty, u.path) {
-			return requirements{hasEmptyValue: true}
-		}
-		if shard.HasOption(u.Field, shard.IgnoreCase) {
-			need.terms = search.IgnoreCase(need.terms, u.path)
-		}
-	}
-
-	if i, email, _ := search.Required(need.terms, "email"); email != "" {
-		need.indexed.Fields |= shard.HasEmail
-		need.indexed.Email = email
-		need.indexedTerms++
-		need.caselessEmail = need.terms[i].Op&search.Caseless != 0
-	}
-	_, group, hasGroup := search.Required(need.terms, "group")
-	if hasGroup {
-		need.indexed.Fields |= shard.HasGroup
-		need.indexed.Group, _ = strconv.ParseInt(group, 10, 64) // the parser has checked it
-		need.indexedTerms++
-	}
-
-	if j.caller.NoLookup {
-		return need
-	}
-	for _, u := range uniques {
-		i, value, _ := search.Required(need.terms, u.path)
-		lacksGroup := shard.HasOption(u.Field, shard.PerGroup) && !hasGroup
-		if value == "" || lacksGroup {
-			continue
-		}
-
-		need.unique = uniqueValue{field: u.Field, canonical: unique.Canonical(u.Field, value, need.indexed.Group),
-			term: i, isVerified: u.State == shard.Verified, hasElements: shard.HasOption(u.Field, shard.Each)}
-		if need.unique.isVerified {
-			break
-		}
-	}
-
-	return need
+	// unverified is the constraint under which the query requires a value, if it cannot serve a lookup.
+	unverified string
 }
 
 // planQuery chooses the cheapest source for a query, other than those that have failed. planLookups may improve on it.
@@ -170,33 +51,44 @@ func planQuery(j *Job, need *requirements) plan {
 	// Any number of users may have an empty value, and an empty token must not open their accounts.
 	switch {
 	case need.hasEmptyValue && q.IsGeneral:
-		return plan{source: FromUnique, refusal: ErrEmptyValue} // a filter's result would be wrong
+		return plan{source: FromUnique, refusal: ErrEmptyValue} // for a filter, an empty result would be wrong
 	case need.hasEmptyValue:
-		return plan{source: FromUnique}
+		return plan{source: FromUnique} // an empty result
 	}
 
 	// A scan can serve any query.
-	p := plan{source: FromScan, step: stepScan, costs: CostList | CostPage, start: q.After, rest: q.Search,
-		fullPages: j.MayScanAll, mayFallBack: q.IsSearch, cursorIfFull: !q.IsSearch, field: need.unique.field}
+	p := plan{
+		source:       FromScan,
+		step:         stepScan,
+		costs:        CostList | CostPage,
+		start:        q.After,
+		rest:         q.Search,
+		fullPages:    j.MayScanAll,
+		mayFallBack:  q.IsSearch,
+		cursorIfFull: !q.IsSearch,
+		unverified:   need.unique.field,
+	}
 	p.rest.Terms = need.terms
 	if j.MayScanAll {
 		p.costs = CostScan
 	}
 
-	// A lookup, and whatever stands in for one, finds only the exact value.
+	// A required unique value is looked up, if its constraint allows that.
 	if value := &need.unique; value.field != "" {
 		op := need.terms[value.term].Op &^ search.Caseless
 		excludesArrays := value.hasElements && op == search.Equal // a lookup would find their elements too
 		p.literalPlus = op == search.HasLooseText
 
 		if value.isVerified && !slices.Contains(j.unsuitable, FromUnique) {
-			if !excludesArrays { // the lookup proves the term, and no jump passes a required term
+			// The lookup proves the term. Removing it leaves the others intact, because none jumps over a required term.
+			if !excludesArrays {
 				p.rest.Terms = slices.Concat(need.terms[:value.term], need.terms[value.term+1:])
 			}
 			id := shard.ReservationID(value.field, value.canonical)
 			return asLookups(p, []lookup{{field: value.field, value: value.canonical, id: id}})
 		}
 
+		// Whatever stands in for the lookup must give the same result, so it finds only the exact value too.
 		exact := search.Equal
 		if value.hasElements && !excludesArrays {
 			exact = search.Has
@@ -204,14 +96,15 @@ func planQuery(j *Job, need *requirements) plan {
 		p.rest.Terms = withOperator(need.terms, value.term, exact)
 	}
 
-	// The email index ignores only ASCII case. A list that is no search has nothing else, and logins must go on.
+	// The email index ignores the case of A to Z only, so it may miss users. A search therefore scans. A plain list
+	// cannot, and logins must go on while the constraint is being verified, so it is refused only for other letters.
 	if need.caselessEmail {
 		isASCII := utf8.RuneCountInString(need.indexed.Email) == len(need.indexed.Email)
 		switch {
 		case q.IsSearch:
 			return p
-		case p.field != "" && !isASCII:
-			return plan{source: FromScan, refusal: notVerifiedError(p.field)}
+		case p.unverified != "" && !isASCII:
+			return plan{source: FromScan, refusal: notVerifiedError(p.unverified)}
 		}
 	}
 
@@ -268,16 +161,19 @@ func indexedFields(indexed Indexed) []string {
 }
 
 // withIndexes turns the plan of a scan into one that examines only the users whom indexes propose, if some fields'
-// indexes can serve it. The nodes choose among all that they have.
+// indexes can serve it. The nodes choose among all that they have. wasted is the work that the query's
+// indexes have spent in vain so far.
 func withIndexes(p plan, fields []string, wasted uint64) plan {
 	if fields == nil {
 		return p
 	}
 
-	p.source, p.rest.Index = FromIndex, fields[0]
+	p.source = FromIndex
+	p.rest.Index = fields[0]
 	if wasted <= search.CheapWork {
 		p.costs = CostList | CostPage
-		p.isCheap, p.fullPages = true, true
+		p.isCheap = true
+		p.fullPages = true
 	}
 
 	return p

@@ -17,6 +17,8 @@ const (
 	// fewLookups suffice for a login by the id or any unique field. So many are admitted like a read, and any more
 	// like a list.
 	fewLookups = 10
+
+	// maxLookups is the most that a plan may have. A query that needs more is served by a search.
 	maxLookups = 100
 
 	// maxLookupNodes keeps the nodes of a query constant as a cluster grows. A lookup contacts two.
@@ -39,7 +41,8 @@ func planLookups(j *Job, uniques []uniqueField, views []shard.View) plan {
 
 	// A value that is unique per group needs a lookup for each group that it can have, so plan group by group.
 	var lookups []lookup
-	others, findsAll := slices.Clone(terms), true
+	others := slices.Clone(terms) // will select only the users whom the lookups may miss
+	findsAll := true
 	for _, group := range groupsIn(terms) {
 		fields := identifyingFields(terms, uniques, group)
 		branches := branchesOf(terms, fields, group)
@@ -85,7 +88,7 @@ func planLookups(j *Job, uniques []uniqueField, views []shard.View) plan {
 	return p
 }
 
-// leaveOut makes some terms reject the user who satisfies the identifying term i.
+// leaveOut makes some terms reject the user who satisfies the identifying term i. A jump of 0 rejects.
 func leaveOut(terms []search.Term, i int) {
 	terms[i].Then = 0
 	if terms[i].Op&^search.Caseless == search.Has { // the next term never holds; see branchesOf
@@ -188,6 +191,9 @@ func branchesOf(terms []search.Term, fields []string, group string) []branch {
 //	2      email=x  selected  rejected  1
 //
 // Terms 0 and 1 lead to term 2, from which one lookup is needed. So only term 2 is chosen.
+//
+// search.Cheapest solves a similar problem for indexes, but chooses nothing unless its terms find all users. Here the
+// terms that find only some are wanted too, because indexes may find the others.
 func chooseTerms(branches []branch) (chosen []int, suffice bool) {
 	selected, rejected := verdictsAfter(len(branches))
 
@@ -243,6 +249,14 @@ func asLookups(p plan, lookups []lookup) plan {
 		costs = CostList | CostPage
 	}
 
-	return plan{source: FromUnique, step: StepLookup, costs: costs, start: lookups[0].id, lookups: lookups, rest: p.rest,
-		cursorIfFull: p.cursorIfFull, literalPlus: p.literalPlus}
+	return plan{
+		source:       FromUnique,
+		step:         StepLookup,
+		costs:        costs,
+		start:        lookups[0].id,
+		lookups:      lookups,
+		rest:         p.rest,
+		cursorIfFull: p.cursorIfFull,
+		literalPlus:  p.literalPlus,
+	}
 }

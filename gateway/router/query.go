@@ -9,7 +9,6 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/internal/host"
-	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
 )
@@ -22,26 +21,26 @@ const (
 
 // Caller has what differs between the queries of a gateway and those of a direct client.
 type Caller struct {
-	Began       int64
-	Timeout     time.Duration
+	Began       int64         // when the query arrived
+	Timeout     time.Duration // of the whole query
 	ScanTimeout time.Duration // replaces Timeout if Job.MayScanAll
-	Round       time.Duration // the timeout of the first attempts; if Timeout is longer, later ones get that
+	Round       time.Duration // the timeout of the first attempts; the rest of Timeout, if any, is the query's patience
 	NoLookup    bool          // do not use unique constraints
 }
 
 // Result is the result of a query. After an error, only Scan, Timing and Phases are meaningful.
 type Result struct {
-	Source Source
+	Source Source         // that of the last attempt
 	Scan   api.ScanReason // set by ExplainScan
-	Users  []wire.Record
-	Next   string // the cursor of the next page; "" on the last one
-	Total  uint64 // of all pages; unknown for the page of a search
+	Users  []wire.Record  // the page; none for a count
+	Next   string         // the cursor of the next page; "" on the last one
+	Total  uint64         // of all pages; unknown for the page of a search
 
 	// LiteralPlus means that a + in a unique value was read as a plus, although it may stand for a space. Trying both
 	// could give a login another user's account.
 	LiteralPlus bool
 
-	NodesTouched int
+	NodesTouched int     // how many nodes have served the query
 	Timing       *Timing // of a lookup; see Outcome
 	Phases       []Phase // of the other sources
 
@@ -57,45 +56,60 @@ func touch(result *Result, nodes ...int) {
 }
 
 // Job is a query in progress, for a page or the count of some users. Its caller owns the limits on concurrent work and
-// the waves, so it runs the steps: each time that Advance reports true, it takes Step and stores the error in Err.
+// the waves, so it runs the steps:
+//
+//	for Advance(router, j) {
+//		switch j.Step {
+//		case StepAdmit:
+//			j.Err = ... // wait until work of j.Cost may begin
+//			continue
+//		case StepLookup:
+//			Do(router, LookupWave(router, nil, j), began)
+//		}
+//		j.Err = j.Read(router, j)
+//	}
 type Job struct {
-	MayScanAll bool // see api.MayScanAll
-	Deadline   int64
-	Cancel     <-chan struct{} // the caller may set it
+	MayScanAll bool            // the response may have to wait for a scan of all users
+	Deadline   int64           // of all attempts together
+	Cancel     <-chan struct{} // closing it ends the job early; the caller may set it
 
-	Read func(*Router, *Job) error // reads the source that Advance has chosen
+	// Advance sets the following fields for the caller.
+	Step    Step                      // what to do next
+	Read    func(*Router, *Job) error // reads the source that Advance has chosen
+	Cost    Cost                      // what StepAdmit waits for
+	Shard   int                       // the shard at which the attempt begins
+	Lookups int                       // how many lookups the attempt runs at once
 
-	Step    Step
-	Cost    Cost // what StepAdmit waits for
-	Shard   int  // the shard at which the attempt begins
-	Lookups int  // how many the attempt runs at once
-	Err     error
-	Result  Result
+	Err    error // of the latest step, and in the end of the job
+	Result Result
 
 	query  *api.ListQuery
 	caller Caller
-	turn   int // chooses among the covers
+	turn   int // chooses among the sets of nodes that can serve all shards; see shard.Cover
 
 	// The current attempt.
 	plan       plan
-	revision   uint64 // of the constraints behind the plan
-	attemptEnd int64
-	counts     ShardCounts // of readList
-	wave       *Wave       // of finishLookup
+	revision   uint64      // of the constraints behind the plan
+	attemptEnd int64       // when the attempt times out
+	counts     ShardCounts // those that readList has got, so that it can resume after errLargePage
+	wave       *Wave       // from LookupWave, for finishLookup
 
-	// What outlasts an attempt.
-	terms        []search.Term // those of the query, or after a lookup its plan's others
-	lookedUp     []ranked      // the matches of that lookup
-	others       []search.Term // what indexes would have to serve beside lookups, for ExplainScan
-	admitted     Cost
-	unsuitable   []Source
-	triedIndexes bool // a search by indexes has failed
-	excluded     Exclusions
-	failure      error // why the latest read of users failed
-	indexFailure error // why the nodes' indexes did not serve: ErrBackfilling, ErrTooMany, errUnranked or another
-	scan         scan
+	// A query such as id=a OR name=b takes two plans: lookups, and then a search for the other alternatives.
+	terms    []search.Term // what is still to be found: at first the query's terms, and after the lookups the others
+	lookedUp []ranked      // the matches of those lookups; nil until they have run
+	others   []search.Term // the alternatives that lookups cannot serve, for ExplainScan
+
+	// What the attempts so far have achieved or ruled out.
+	admitted     Cost       // all costs that the caller has admitted
+	scan         scan       // how far a search has come
+	unsuitable   []Source   // the sources that cannot serve the query
+	triedIndexes bool       // a search by indexes has failed
+	excluded     Exclusions // the replicas that have failed
+	failure      error      // why the latest read of users failed
+	indexFailure error      // why the nodes' indexes did not serve: ErrBackfilling, ErrTooMany, errUnranked or another
 }
 
+// The errors with which a query is refused.
 var (
 	// ErrNotVerified means that only a lookup could serve a query, and that its constraint is not verified.
 	ErrNotVerified = errors.New("not verified")
@@ -110,22 +124,32 @@ var (
 
 	// ErrScanRefused means that only a scan could serve a query that forbids one. ExplainScan says why.
 	ErrScanRefused = errors.New("the query needs a scan, which it forbids")
+)
 
-	errUnranked   = errors.New("an ordered list has reached the users without a value")
+// errUnranked means that indexes no longer serve an ordered list, because only users without a value are left.
+var errUnranked = errors.New("an ordered list has reached the users without a value")
+
+// The errors with which Job.Read tells Advance how to continue. They are never a job's final error.
+var (
 	errUnsuitable = errors.New("another source must serve the query")
 	errReplan     = errors.New("the rest of the query needs another plan")
 	errRetry      = errors.New("another replica may succeed")
 	errLargePage  = errors.New("the lookup has too many matches to go on without CostPage")
 )
 
+// maxTurn bounds a random Job.turn. Any number that far exceeds that of the nodes would do.
+const maxTurn = 1 << 16
+
 // NewJob returns the job for a query.
 func NewJob(q *api.ListQuery, caller Caller) Job {
 	j := Job{query: q, caller: caller, terms: q.Search.Terms, MayScanAll: api.MayScanAll(q)}
 	if j.MayScanAll {
-		// turn is 0: scans of the same replicas need half as much cache, and leave the others' alone.
+		// Leave turn at 0, so that all scans use the same replicas. They then need half as much cache, and do not
+		// disturb the caches of the other replicas.
 		j.Deadline = caller.Began + int64(caller.ScanTimeout)
 	} else {
-		j.Deadline, j.turn = caller.Began+int64(caller.Timeout), rand.IntN(1<<16)
+		j.Deadline = caller.Began + int64(caller.Timeout)
+		j.turn = rand.IntN(maxTurn)
 	}
 
 	return j
@@ -159,162 +183,13 @@ func attemptEnd(j *Job, now int64) int64 {
 	return min(j.Deadline, j.caller.Began+int64(j.caller.Round))
 }
 
-// Advance chooses a job's next step. If a replica or a source has failed, the job continues without it. Once Advance
-// reports false, Result and Err are final.
-func Advance(router *Router, j *Job) bool {
-	if j.Step == StepAdmit && j.Cost != CostRead {
-		endQueryPhase(j, PhaseGateway)
-	}
-
-	switch {
-	case j.Step == StepAdmit && j.Err == nil:
-		j.admitted |= j.Cost
-	case j.Err == errLargePage:
-		j.plan.costs |= CostPage
-	case j.Step == noStep || (j.Err != nil && prepareRetry(router, j)):
-		now := host.Clock()
-		j.attemptEnd = attemptEnd(j, now)
-		uniques := appendUniqueFields(make([]uniqueField, 0, 8), currentConstraints(router, j, now))
-		need := findRequirements(j, uniques)
-		j.plan = planQuery(j, &need)
-
-		var indexed []string
-		if j.plan.step == stepScan {
-			indexed = indexedFields(router.Views.Load().Indexed)
-		}
-		if j.query.IsGeneral && j.plan.source != FromUnique && j.lookedUp == nil {
-			p := planLookups(j, uniques, router.Views.Load().Views)
-			j.others = p.others
-			if p.others == nil || (!j.triedIndexes && search.IndexesFor(&search.Query{Terms: p.others}, indexed) != nil) {
-				j.plan = p
-			}
-		}
-		if j.plan.source == FromScan && !fitsInFrame(&j.plan.rest) {
-			j.plan = plan{source: FromScan, refusal: ErrLargeFilter}
-		}
-		if j.plan.source == FromScan && j.plan.step == stepScan && !j.triedIndexes {
-			j.plan = withIndexes(j.plan, search.IndexesFor(&j.plan.rest, indexed), j.scan.wasted)
-		}
-		if j.query.ForbidsScan && j.plan.source == FromScan && j.plan.refusal == nil {
-			j.plan = plan{source: FromScan, refusal: ErrScanRefused, rest: j.plan.rest} // ExplainScan reads rest
-		}
-		startAttempt(router.Layout, j)
-		j.excluded.isLate = isLate(j, host.Clock())
-	default:
-		j.Err = finalError(j)
-		return false
-	}
-
-	j.Step, j.Err = j.plan.step, j.plan.refusal
-	j.Read = readers[j.plan.step]
-	if missing := j.plan.costs &^ j.admitted; missing != 0 {
-		j.Step, j.Cost = StepAdmit, missing&-missing // the lowest bit
-	}
-
-	return j.Step != noStep
-}
-
-// currentConstraints returns the constraints to plan with, and notes their revision. It may wait for them, because a
-// router that has just started must not report a missing index for a field that is unique.
-func currentConstraints(router *Router, j *Job, now int64) []shard.Constraint {
-	until := min(j.attemptEnd, max(now+int64(j.caller.Round), router.started+int64(router.Config.Patience)))
-	constraints := AwaitConstraints(router, until-int64(router.Config.Deadline))
-	j.revision = constraints.Revision
-
-	return constraints.List
-}
-
-// startAttempt prepares a job for its new plan.
-func startAttempt(l shard.Layout, j *Job) {
-	j.Result.Source = j.plan.source
-	j.Result.LiteralPlus = j.plan.literalPlus
-	j.Lookups = len(j.plan.lookups)
-	j.counts = ShardCounts{}
-	j.admitted &^= CostRead // another lookup may begin at another node
-	if j.plan.source != FromUnique && j.excluded.rejected == nil {
-		j.excluded = NewExclusions()
-	}
-
-	j.Shard = 0
-	if j.plan.start != "" {
-		j.Shard, _ = shard.ShardOf(l, j.plan.start)
-	}
-}
-
-// prepareRetry reports whether another attempt may succeed after j.Err, and rules out a source that cannot.
-func prepareRetry(router *Router, j *Job) bool {
-	isLookup := j.plan.source == FromUnique
-	lacksIndex := j.plan.source == FromIndex && (IsFinal(j.Err) || errors.Is(j.Err, ErrBackfilling))
-	changed := j.revision != router.Views.Load().Constraints.Revision
-	if lacksIndex {
-		j.indexFailure = j.Err
-	}
-
-	switch {
-	case j.Err == errReplan:
-		return true
-	case j.Err == errUnsuitable && isLookup && changed:
-		return true // a constraint with other options may have taken over
-	case j.Err == errUnsuitable && j.plan.rest.Index != "":
-		j.triedIndexes = true
-		forgetLookups(j)
-		return true
-	case j.Err == errUnsuitable, lacksIndex && j.plan.mayFallBack:
-		j.unsuitable = append(j.unsuitable, j.plan.source)
-		j.excluded = Exclusions{}
-		j.failure = nil
-		return true
-	case lacksIndex && changed:
-		return true // a new constraint may serve the query
-	case isLookup:
-		return false // Do has retried
-	}
-
-	hasTime := host.Clock() < j.Deadline && !host.IsClosed(j.Cancel) && !host.IsClosed(router.stopping)
-	return hasTime && (j.Err == errRetry || errors.Is(j.Err, ErrDeadline))
-}
-
-// forgetLookups restarts a job whose lookups were to be completed by indexes, because a scan must serve it. That finds
-// all alternatives at one instant, so it cannot miss a user who changes from one to another.
-func forgetLookups(j *Job) {
-	if j.lookedUp != nil {
-		j.terms, j.lookedUp = j.query.Search.Terms, nil
-		j.scan, j.Result.Total = scan{}, 0
-	}
-}
-
-// finalError returns the error of a job after its last attempt.
-func finalError(j *Job) error {
-	switch {
-	case j.Err == errRetry:
-		return FailureError(true, j.failure)
-	case j.plan.field != "" && errors.Is(j.Err, ErrNoIndex):
-		return notVerifiedError(j.plan.field)
-	case j.Err != nil && j.failure != nil && j.plan.source != FromUnique:
-		return fmt.Errorf("%w; %w", j.Err, j.failure) // a count may fail only because that has excluded a replica
-	}
-
-	return j.Err
-}
-
 // endQueryPhase attributes the time since the end of the previous phase to the phase called name.
 func endQueryPhase(j *Job, name string) {
-	j.Result.Phases = append(j.Result.Phases, Phase{name, host.Clock() - j.caller.Began - TotalTime(j.Result.Phases)})
+	took := host.Clock() - j.caller.Began - TotalTime(j.Result.Phases)
+	j.Result.Phases = append(j.Result.Phases, Phase{Name: name, Duration: took})
 }
 
-// retryWithout records that a frame failed with err, and returns the error of the attempt.
-func retryWithout(router *Router, j *Job, f NodeFrame, err error) error {
-	if IsFinal(err) {
-		return err
-	}
-
-	router.metrics.Retried(string(RetryCover))
-	Exclude(j.excluded, f, err)
-	j.failure = err
-
-	return errRetry
-}
-
+// notVerifiedError returns the ErrNotVerified of a constraint.
 func notVerifiedError(field string) error {
 	return classified{errors.New("the unique constraint on " + field + " finds users only once it is verified; " +
 		"`tandem index list` shows whether it is still checking, or has found conflicts"), []error{ErrNotVerified}}

@@ -15,8 +15,12 @@ import (
 	"tandem/wire"
 )
 
-// maxBatch limits how many responses readLink passes to serveLink at once.
-const maxBatch = 64
+// readLink passes responses to serveLink in batches.
+const (
+	usualBatch       = 16 // the responses for which a new batch has room
+	maxBatch         = 64 // the most responses in a batch
+	maxQueuedBatches = 16 // the most batches that may wait for serveLink
+)
 
 // The Go runtime learns of readable sockets in the order in which they became readable, 128 at a time. A node's
 // response can thus wait behind thousands of new client requests. Timers bypass that queue, so a link that expects
@@ -40,7 +44,8 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 
 	var revision uint64 // of the last topology
 	for {
-		batch := make([]*wire.Message, 0, 16)
+		// Wait for one frame, and add those that have already begun to arrive.
+		batch := make([]*wire.Message, 0, usualBatch)
 		for len(batch) == 0 || (in.Buffered() >= wire.HeadSize && len(batch) < maxBatch) {
 			body, err := wire.ReadFrame(in, buffer)
 			if err != nil {
@@ -64,21 +69,15 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 				if !adoptPrivate(link, s.incarnation, m, quit) {
 					return
 				}
-			// Views and topology share one channel, so that views never overtake the topology that they refer to.
 			case wire.Views, wire.Cluster:
-				report := viewReport{node: link.name, incarnation: s.incarnation, recovered: s.recovered, views: m.Views,
-					revision: revision}
-				if m.Kind == wire.Cluster {
-					report.topology, revision = m, m.Revision
-				} else {
-					report.constraints = constraintsOf(m)
-					report.indexed = Indexed{Revision: m.IndexRevision, Names: m.Indexed}
-				}
-
+				// Views and topology share one channel, so that views never overtake the topology that they refer to.
 				select {
-				case link.viewReports <- report:
+				case link.viewReports <- newViewReport(link.name, &s, m, revision):
 				case <-quit:
 					return
+				}
+				if m.Kind == wire.Cluster {
+					revision = m.Revision
 				}
 			}
 			batch = append(batch, m)
@@ -92,20 +91,49 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 	}
 }
 
+// newViewReport returns the report of a wire.Views or wire.Cluster frame. revision is that of the session's previous
+// topology.
+func newViewReport(node string, s *session, m *wire.Message, revision uint64) viewReport {
+	report := viewReport{node: node, incarnation: s.incarnation, recovered: s.recovered, views: m.Views,
+		revision: revision}
+	if m.Kind == wire.Cluster {
+		report.topology = m
+		return report
+	}
+
+	report.indexed = Indexed{Revision: m.IndexRevision, Names: m.Indexed}
+	report.constraints = constraintsOf(m)
+
+	return report
+}
+
+// constraintsOf returns the constraints in a wire.Views frame.
+func constraintsOf(m *wire.Message) shard.Constraints {
+	all := shard.Constraints{Revision: m.Revision}
+	for _, c := range m.Constraints {
+		all.List = append(all.List, shard.Constraint{Field: c.Field, State: c.State})
+	}
+
+	return all
+}
+
 // adoptPrivate waits until the keys in a wire.Private frame are published, so that no later response overtakes them
 // (rule R86). It reports false if quit is closed first.
 func adoptPrivate(link *Link, incarnation [16]byte, m *wire.Message, quit <-chan struct{}) bool {
 	report := viewReport{incarnation: incarnation, adopted: make(chan struct{}),
 		private: shard.Private{Revision: m.Revision, Keys: strings.Fields(m.Text)}}
 
-	for reports := link.viewReports; ; reports = nil {
-		select {
-		case reports <- report:
-		case <-report.adopted:
-			return true
-		case <-quit:
-			return false
-		}
+	select {
+	case link.viewReports <- report:
+	case <-quit:
+		return false
+	}
+
+	select {
+	case <-report.adopted:
+		return true
+	case <-quit:
+		return false
 	}
 }
 

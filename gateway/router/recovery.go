@@ -18,10 +18,11 @@ func supersedes(reported []wire.View, set *ViewSet) bool {
 
 // undoesTopology reports whether a report of views shows that a recovery has undone changes of the nodes.
 func undoesTopology(report *viewReport, set *ViewSet) bool {
-	isLower := report.incarnation == set.Cluster && report.revision < set.Topology.Revision
+	hasOlderTopology := report.incarnation == set.Cluster && report.revision < set.Topology.Revision
 
-	// A node that merely lags behind a roster from a handshake looks the same, and must not cause a loop.
-	return isLower && supersedes(report.views, set) && report.views[0].Epoch > set.forgotAt
+	// A node that merely lags behind a roster from a handshake looks the same. So that it cannot make the router
+	// start over again and again, each such report must have a higher epoch than the last.
+	return hasOlderTopology && supersedes(report.views, set) && report.views[0].Epoch > set.forgotAt
 }
 
 // withoutTopology returns the set with which a router starts over after undoesTopology. It needs new links, because the
@@ -29,8 +30,10 @@ func undoesTopology(report *viewReport, set *ViewSet) bool {
 func withoutTopology(router *Router, old *ViewSet, report *viewReport) ViewSet {
 	router.log.Warn("a recovery has undone changes of the nodes; returning to the configured ones", "peer", report.node)
 
-	set := unheardSet(router, old.Cluster, old.Late)
-	set.forgotAt, set.Private = report.views[0].Epoch, old.Private
+	set := unheardSet(router, old.Cluster)
+	set.forgotAt = report.views[0].Epoch
+	set.Late = old.Late
+	set.Private = old.Private
 	set.recovered = old.recovered
 
 	return set

@@ -4,71 +4,7 @@ import (
 	"time"
 
 	"tandem/shard"
-	"tandem/wire"
 )
-
-// failure is the reason why an attempt failed. Its values are labels of tandem_retries_total.
-type failure string
-
-const (
-	none        failure = ""
-	timedOut    failure = "silence"     // no response within the attempt timeout
-	unsent      failure = "unsent"      // there was no connection, or its queue was full
-	broken      failure = "broken"      // the connection broke, and the frame may have been sent
-	unreachable failure = "gone"        // there has been no connection for unreachableAfter
-	notLeader   failure = "not_leader"  // the node does not lead the shard
-	notHere     failure = "not_here"    // the node has no replica of the shard
-	unavailable failure = "unavailable" // the node cannot serve the shard at the moment
-	stuck       failure = "stuck"       // the node has long been unable to serve the shard; a retry is pointless
-	overdue     failure = "overdue"     // the node could not start the attempt in time
-	busy        failure = "busy"        // the node is overloaded
-	diskError   failure = "disk"        // the node's disk failed
-	ambiguous   failure = "unsure"      // the node rejected a write that another attempt may still execute
-	outdated    failure = "view"        // the shard's view has changed
-
-	// RetryCover labels the retry of a count or a list with a different set of nodes.
-	RetryCover failure = "cover"
-)
-
-// RetryReasons lists every kind of failure that can cause a retry.
-var RetryReasons = [...]failure{timedOut, unsent, broken, unreachable, notLeader, notHere, unavailable, stuck, overdue,
-	busy, diskError, ambiguous, outdated, RetryCover}
-
-// retryableCodes maps each error code that allows a retry to its kind of failure.
-var retryableCodes = map[wire.Code]failure{
-	wire.NotLeader:   notLeader,
-	wire.NotHere:     notHere,
-	wire.Unavailable: unavailable,
-	wire.Stuck:       stuck,
-	wire.Overdue:     overdue,
-	wire.Busy:        busy,
-	wire.Disk:        diskError,
-	wire.AnswerLost:  broken,
-}
-
-// failures says what each kind of failure implies. notLeader and unavailable leave a write uncertain: a replaced leader
-// refuses its pending writes, although the new leader may already have stored them.
-var failures = map[failure]struct {
-	phase       string // the name of the attempt's Phase, which includes the pause before the next attempt
-	notExecuted bool   // the attempt certainly did not execute its write
-	persistent  bool   // it should outlast the deadline, so a request that meets it at both replicas fails early
-	polls       bool   // the retry only asks whether the shard has recovered
-}{
-	none:        {phase: "silence", notExecuted: true},
-	timedOut:    {phase: "silence"},
-	unsent:      {phase: "connection", notExecuted: true, polls: true},
-	broken:      {phase: "connection"},
-	unreachable: {phase: "connection", notExecuted: true, persistent: true},
-	notLeader:   {phase: "new_view", polls: true},
-	unavailable: {phase: "new_view", polls: true},
-	outdated:    {phase: "new_view"},
-	stuck:       {phase: "new_view", persistent: true},
-	notHere:     {phase: "new_view", notExecuted: true},
-	overdue:     {phase: "busy_node", notExecuted: true},
-	busy:        {phase: "busy_node", notExecuted: true},
-	ambiguous:   {phase: "busy_node"},
-	diskError:   {phase: "broken_disk", polls: true},
-}
 
 const (
 	pauseStep        = 5 * time.Millisecond  // each failure in retryState.fastFailures lengthens the pause by this
@@ -111,29 +47,31 @@ func needsRetryBudget(retry *retryState, failed failure, p *pass) bool {
 // scheduleOrGiveUp plans an operation's next attempt, which comes later if it is over the retry budget. It fails the
 // operation at the deadline, or earlier if both replicas have long been unreachable or unable to serve.
 func scheduleOrGiveUp(router *Router, op *Operation, failed failure, overBudget bool, p *pass) {
-	if failed == timedOut && overBudget {
+	if failed == timedOut && overBudget { // give the attempt more time, instead of sending another
 		failed = none
 		op.retry.due = p.now + int64(router.Config.Try)
 	}
 	op.retry = planRetry(op.retry, p.views.Views[op.request.Shard], failed, p.now)
-	if failed == overdue {
-		op.retry.due = pacedTime(&p.views.Nodes[op.retry.node], op.retry.due)
-	}
-	if failed == busy && overBudget {
-		op.retry.due += int64(busyBackoff)
-	}
 
+	// Lengthen the pause where an early retry would only add to the load.
 	late := lateness(&router.Config, op, p.now)
-	if late > 0 && failures[failed].polls && op.retry.due > p.now {
+	switch {
+	case failed == overdue:
+		op.retry.due = pacedTime(&p.views.Nodes[op.retry.node], op.retry.due)
+	case failed == busy && overBudget:
+		op.retry.due += int64(busyBackoff)
+	case late > 0 && failures[failed].polls && op.retry.due > p.now:
 		op.retry.due += int64(min(late/latePauseDivisor, maxLatePause))
 	}
 
-	// A node whose disk fails is replaced, but on a busy machine not within the budget. If the error outlasts that too,
-	// no other disk can help, and the waiting writes would crowd out a gateway's reads.
+	// A node whose disk fails is replaced, but on a busy machine not within Budget. If the error outlasts that too, no
+	// other disk can help, and the waiting writes would crowd out a gateway's reads.
 	isLateAtGateway := late > 0 && !router.Config.Paced
 	diskStillFails := failed == diskError && isLateAtGateway &&
 		time.Duration(p.now-op.timing.Start) > shard.StuckFor+slackFactor*Slack(p.views.Nodes)
-	if expired := p.now >= p.deadline; expired || diskStillFails || op.retry.persistent >= replicasPerShard {
+	bothReplicasFail := op.retry.persistent >= replicasPerShard
+	expired := p.now >= p.deadline
+	if expired || diskStillFails || bothReplicasFail {
 		op.Outcome.Err = FailureError(expired, op.timing.LastError)
 	}
 }
@@ -149,7 +87,7 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 	// current view differs although its epoch is the same, or the node that was tried has no replica of the shard.
 	replaced := view != retry.view && (view.Epoch == retry.view.Epoch || failed == notHere)
 	newer := view.Epoch > retry.view.Epoch || replaced
-	moved := newer && view.Leader != retry.node
+	moved := newer && view.Leader != retry.node // the new leader is not the node that the operation is trying
 	if newer {
 		retry.view = view
 		retry.persistent = 0
@@ -168,6 +106,7 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 		return retry
 	}
 
+	// Attempts alternate after such failures, so two in a row come from both replicas.
 	if failures[failed].persistent && !newer {
 		retry.persistent++
 	} else {
@@ -177,7 +116,9 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 	// With the backup out of sync, only the leader can serve. If the leader is unavailable, it has probably just taken
 	// over and is waiting for its witness, so retry the leader soon. Trying the backup in between would waste the
 	// little time that remains until the deadline.
-	if failed == unavailable && !moved && !retry.view.InSync && retry.node == retry.view.Leader {
+	isAtLeader := retry.node == retry.view.Leader
+	isAtSoleReplica := isAtLeader && !retry.view.InSync
+	if failed == unavailable && isAtSoleReplica && !moved {
 		retry.notReady++
 		retry.waiting = false
 		retry.due = now + int64(min(time.Duration(retry.notReady)*readyPause, unavailablePause))
@@ -185,15 +126,15 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 		return retry
 	}
 
-	// Choose the node.
+	// Choose the node. If a newer view has confirmed the leader that has failed, it gets another attempt.
 	pause := min(time.Duration(retry.fastFailures)*pauseStep, maxPause)
 	isAlive := failed == busy || failed == overdue || failed == ambiguous
 	switch {
 	case moved:
 		retry.node = view.Leader
-	case retry.node == retry.view.Leader && isAlive:
+	case isAtLeader && isAlive:
 		pause = unavailablePause // stay with the leader: it is alive, and the backup would only forward to it
-	case retry.node != retry.view.Leader:
+	case !isAtLeader:
 		retry.node = retry.view.Leader
 	case !newer:
 		retry.node = retry.view.Backup
@@ -201,11 +142,11 @@ func planRetry(retry retryState, view shard.View, failed failure, now int64) ret
 
 	// Choose the pause.
 	switch failed {
-	case timedOut, stuck, unreachable:
+	case timedOut, stuck, unreachable: // waiting will not help this node
 		pause = 0
-	case unavailable, diskError, notHere, busy:
+	case unavailable, diskError, notHere, busy: // the shard needs time to recover
 		pause = max(unavailablePause, pause)
-	case unsent, broken, notLeader:
+	case unsent, broken, notLeader: // these come at once, so without growing pauses the retries would spin
 		retry.fastFailures++
 	}
 	otherMayBeUp := failed == unsent && retry.last != unsent && !failures[retry.last].persistent

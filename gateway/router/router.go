@@ -18,13 +18,14 @@ const (
 	// Budget is the time in which a request completes on a quiet machine, even through a failover.
 	Budget = 240 * time.Millisecond
 
-	// ListDeadline is the patient deadline of a list or a count, which takes several round trips, and can wait safely.
+	// ListDeadline is the deadline of a list or a count, including its patience. It is long because such a request
+	// takes several round trips, and can wait safely.
 	ListDeadline = 9 * time.Second
 )
 
 // Config holds a router's settings.
 type Config struct {
-	Cluster     string
+	Cluster     string        // the cluster's name
 	Incarnation string        // the UUID of the cluster to serve; "" to follow the majority of the nodes
 	Listen      string        // this gateway's listen address, which identifies it to the nodes
 	Role        string        // shard.RoleClient in an application; "" in a gateway. A certificate's role overrides it.
@@ -53,19 +54,24 @@ type Router struct {
 	Book    peer.Book                // chooses the address at which to dial a node
 	Views   *atomic.Pointer[ViewSet] // written only by mergeReports
 
-	started        int64
-	process        uint32         // identifies this process's clock in stamps
-	greeting       shard.Greeting // what the gateway sends in handshakes; connect adds the incarnation and the roster
+	started  int64          // when Start was called
+	process  uint32         // identifies this process's clock in stamps
+	greeting shard.Greeting // what the gateway sends in handshakes, before currentGreeting completes it
+
+	// From the links to mergeReports.
 	viewReports    chan viewReport
 	clusterReports chan clusterReport
 	endedLinks     chan string // the node's name, for each retired link that has stopped dialing
-	outages        chan outage
-	stopping       chan struct{} // closed by Stop
-	loops          *sync.WaitGroup
-	certs          certs.Source
-	gate           Gate
-	metrics        Metrics
-	log            *slog.Logger
+
+	outages  chan outage     // from the links to logOutages
+	stopping chan struct{}   // closed by Stop
+	loops    *sync.WaitGroup // has mergeReports and logOutages
+
+	// Supplied by the router's owner.
+	certs   certs.Source
+	gate    Gate
+	metrics Metrics
+	log     *slog.Logger
 }
 
 // Start connects to the nodes in the background. Its goroutines run until Stop.
@@ -99,7 +105,7 @@ func Start(c Config, members []host.Member, layout shard.Layout, source certs.So
 	router.greeting.Build = c.Build
 
 	running := map[string]int{}
-	publishNodes(router, unheardSet(router, noCluster, false), running)
+	publishNodes(router, unheardSet(router, noCluster), running)
 
 	router.loops.Go(func() { mergeReports(router, running) })
 	router.loops.Go(func() { logOutages(router, time.Now()) })

@@ -1,8 +1,6 @@
 package router
 
 import (
-	"cmp"
-
 	"tandem/gateway/api"
 	"tandem/internal/capability"
 	"tandem/shard"
@@ -11,20 +9,23 @@ import (
 )
 
 const (
-	framesPerNode      = 2   // in flight for one scan
-	indexFramesPerNode = 6   // likewise by indexes, whose frames are short
-	minFrameUsers      = 256 // with fewer, a small page could need many frames
+	framesPerNode      = 2   // how many frames a node gets at once in a scan
+	indexFramesPerNode = 6   // the same in a search by indexes, whose frames take less time
+	minFrameUsers      = 256 // the least limit of a frame whose users may not all reach the page
 
 	// maxFrameShards bounds the disk reads before a node can respond: an order needs one in each shard.
 	maxFrameShards = 16
 )
 
-// planScan returns the next frames of a search, or none if it is complete. nodes has the node for each shard.
+// planScan returns the next frames of a search, or none if it is complete. nodes has the node for each shard. Unless
+// parallel is set, there is at most one frame.
 //
 // A frame by indexes has as many of a node's shards as it can, because each has little work. A scan keeps a frame busy
 // with one shard.
 func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFrame) {
 	progress := &j.scan
+
+	// Once an ordered search has more matches than the page holds, only users before the last of them matter.
 	selection := wire.Selection(j.plan.rest)
 	if page := int(j.query.Limit); selection.Order != "" && len(progress.best) > page {
 		selection.Below = progress.best[page].rank
@@ -39,7 +40,7 @@ func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFr
 	// The users without a value to order by come last, and cost much more to find. So they wait for all others.
 	rankedRemain := hasRankedUsersLeft(progress)
 
-	var sent [shard.MaxNodes]int
+	var sent [shard.MaxNodes]int           // how many frames each node has
 	var open [shard.MaxNodes]*wire.Message // a node's latest frame, if that can take further shards
 	for s, node := range nodes {
 		rest := &progress.shards[s]
@@ -47,10 +48,11 @@ func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFr
 			continue
 		}
 		room := roomFor(j, s)
-		if room <= 0 {
+		if room <= 0 { // earlier matches already fill the page
 			break
 		}
 
+		// Add the shard to a frame of its node, or else give it a new one if the node may have another.
 		if m := open[node]; m != nil && canJoin(m, rest) {
 			m.Set = append(m.Set, uint64(s))
 			continue
@@ -63,9 +65,12 @@ func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFr
 		own.Above = []byte(rest.above)
 		m := &wire.Message{Kind: wire.Search, Shard: uint64(s), After: []byte(rest.after), Selection: &own}
 		if own.Index != "" && protocolOf(&set.Nodes[node]) >= capability.SharedSearches {
-			m.Set, m.Limit = []uint64{m.Shard}, uint64(room)
-			m.Shard, m.Wasted = uint64(firstUnfinished(progress)), progress.wasted
-			m.More = j.query.ForbidsScan
+			pageBegins, _ := firstUnfinished(progress) // s, or an earlier shard
+			m.Set = []uint64{uint64(s)}
+			m.Shard = uint64(pageBegins)
+			m.Limit = uint64(room)
+			m.Wasted = progress.wasted
+			m.More = j.query.ForbidsScan // lets the indexes waste more than a scan would cost
 		} else {
 			fitToOneShard(j, m, room)
 		}
@@ -91,6 +96,7 @@ func roomFor(j *Job, s int) int {
 		return int(j.query.Limit) - matchesThrough(j.scan.best, s)
 	}
 
+	// With an order, only the matches that precede the shard's remainder are certain, and scan.best holds one more.
 	return int(j.query.Limit) + 1 - matchesUpTo(j.scan.best, j.scan.shards[s].above)
 }
 
@@ -105,26 +111,37 @@ func protocolOf(node *Node) uint64 {
 		return 0
 	}
 
-	return *cmp.Or(node.Links[len(node.Links)-1].version.Load(), new(uint64))
+	last := node.Links[len(node.Links)-1] // the link that sendFrames uses for searches
+	if version := last.version.Load(); version != nil {
+		return *version
+	}
+
+	return 0
 }
 
 // fitToOneShard completes the frame of a scan, or that of a search by an index for a node that takes no Set.
 func fitToOneShard(j *Job, m *wire.Message, room int) {
-	q, page := (*search.Query)(m.Selection), int(j.query.Limit)
+	q := (*search.Query)(m.Selection)
+	page := int(j.query.Limit)
 	filter := j.query.Filter
 
 	switch isBuiltIn := q.Index == "email" || q.Index == "group"; {
 	case isBuiltIn && j.plan.indexed.Fields != 0: // such a node can only list their users, whom the router then tests
-		m.Kind, m.Selection = wire.ListBy, nil
-		m.Limit, filter = minFrameUsers, j.plan.indexed
+		m.Kind = wire.ListBy
+		m.Selection = nil
+		m.Limit = minFrameUsers
+		filter = j.plan.indexed
 	case search.IsRanked(q): // twice the shard's share of the page usually saves a second frame
-		m.Limit, m.After = uint64(min(2*page/len(j.scan.shards)+3, page)), nil
+		const spare = 3 // for a small page, whose share rounds down to nothing
+		m.Limit = uint64(min(2*page/len(j.scan.shards)+spare, page))
+		m.After = nil // it continues above a rank instead
 	case q.Order != "" || q.Count: // users are stored in hash order, so each frame about halves those within the bound
 		m.Limit = uint64(max(page, minFrameUsers))
 	default:
 		m.Limit = uint64(room)
 	}
-	m.Fields, m.Record = filter.Fields, wire.Record{Email: filter.Email, Group: filter.Group}
+	m.Fields = filter.Fields
+	m.Record = wire.Record{Email: filter.Email, Group: filter.Group}
 
 	// A node of protocol version 5 gets only the Query, so a frame has one only if it holds all conditions.
 	if q.Index == "" && !j.plan.fullPages && api.FitsInSimple(j.query) {
@@ -132,8 +149,8 @@ func fitToOneShard(j *Job, m *wire.Message, room int) {
 	}
 }
 
-// searchVersion returns the first protocol version that can carry a search. It is not sent to an older node, but fails
-// with ErrNoSearch.
+// searchVersion returns the first protocol version that can carry a search. At an older node, the search fails with
+// ErrNoSearch without being sent.
 func searchVersion(m *wire.Message) uint64 {
 	if m.Query != nil {
 		return capability.AttributeFrames

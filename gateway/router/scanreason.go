@@ -26,19 +26,21 @@ func ExplainScan(router *Router, j *Job) {
 		q.Terms = j.others
 	}
 
-	// After an index has proved too broad, only one that does not exist yet can help. Nodes do not announce those on
-	// email and group, so either may exist.
+	// Find the fields whose index could help. After an index has proved too broad, only one that does not exist yet
+	// can. Nodes do not announce those on email and group, so either may exist.
 	isBroad := errors.Is(j.indexFailure, ErrTooMany)
 	var fields []string
 	for _, field := range fieldsOf(&q) {
 		name := indexName(field)
 		isValid := index.CheckNames([]string{name}) == nil && index.TermField(name) == field
 		mayExist := slices.Contains(indexed, name) || !index.IsField(name)
-		if isValid && !(isBroad && mayExist) {
+		mayHaveFailed := isBroad && mayExist
+		if isValid && !mayHaveFailed {
 			fields = append(fields, field)
 		}
 	}
 
+	// Choose among them as a search would, and see which of those indexes the cluster has.
 	var needs neededIndexes
 	for _, field := range search.IndexesFor(&q, fields) {
 		switch name := indexName(field); {
@@ -66,8 +68,10 @@ type neededIndexes struct {
 func fieldsOf(q *search.Query) []string {
 	var fields []string
 	for i, t := range q.Terms {
+		// An object's index has its keys, so the one on a can serve a test for the presence of a.b.
 		if last := strings.LastIndex(t.Field, betweenKeys); last >= 0 && t.Op == search.Present {
-			fields = append(fields, t.Field[:last+1]) // an object's index has its keys
+			parent := t.Field[:last+len(`"`)]
+			fields = append(fields, parent)
 		}
 
 		// The filter a:b also tests for the key a.b, in a second term. That field would reveal the value b.
@@ -81,19 +85,23 @@ func fieldsOf(q *search.Query) []string {
 	return slices.Compact(fields)
 }
 
-// betweenKeys joins two keys in a search.Path.
+// betweenKeys joins two keys in a search.Path, which has each key in quotes on a line of its own.
 const betweenKeys = "\"\n\""
 
-// indexName is the inverse of index.TermField. For a field that can have no index, it is only fit for display.
+// indexName is the inverse of index.TermField: the path of the keys a and b becomes attributes.a.b. For a field that
+// can have no index, the result is only fit for display.
 func indexName(field string) string {
 	if !strings.HasPrefix(field, `"`) {
 		return field
 	}
 
-	return shard.AttributePrefix + strings.ReplaceAll(field[1:len(field)-1], betweenKeys, ".")
+	unquoted := field[1 : len(field)-1]
+
+	return shard.AttributePrefix + strings.ReplaceAll(unquoted, betweenKeys, ".")
 }
 
-// scanReason chooses the reason for a scan. failure is Job.indexFailure.
+// scanReason chooses the reason for a scan. failure is Job.indexFailure. What the nodes have reported about their
+// indexes comes first, then the indexes that are lacking, and last the queries that no index can serve.
 func scanReason(q *search.Query, failure error, needs *neededIndexes) api.ScanReason {
 	const tooBroad = "its indexes narrow it down too little, so a scan is cheaper"
 	canCreate := needs.missing != nil && !needs.exceedLimit

@@ -10,14 +10,14 @@ import (
 // Timing breaks down the duration of a request, for the slow-request log and for traces.
 type Timing struct {
 	Message   *wire.Message // nil for a request that concerns several users
-	Start     int64
-	Duration  int64
-	Attempts  int
-	Responded bool
-	Node      string  // the node that responded, if any
-	Peer      string  // the node with the shard's other replica; "" if the shard has since moved off Node
-	LastError error   // why earlier attempts failed; ErrNotAttempted if no attempt failed
-	Phases    []Phase // in order
+	Start     int64         // when the request arrived
+	Duration  int64         // from Start to the outcome
+	Attempts  int           // how often it was sent; the first attempts of all its steps count as one
+	Responded bool          // false if it ended in an error
+	Node      string        // the node that responded, if any
+	Peer      string        // the node with the shard's other replica; "" if the shard has since moved off Node
+	LastError error         // why earlier attempts failed; ErrNotAttempted if no attempt failed
+	Phases    []Phase       // in order
 }
 
 // Phase is a named part of a request's duration.
@@ -70,6 +70,7 @@ func finishTiming(router *Router, set *ViewSet, op *Operation, now int64) *Timin
 	t.Attempts = countAttempts(op)
 	t.Responded = response != nil
 
+	// Without a response, the last phase is named after what the operation was waiting for.
 	if response == nil {
 		name := failures[op.retry.last].phase
 		switch {
@@ -78,7 +79,7 @@ func finishTiming(router *Router, set *ViewSet, op *Operation, now int64) *Timin
 		case op.retry.waiting:
 			name = failures[timedOut].phase
 		}
-		t.Phases = append(t.Phases, Phase{name, t.Duration - TotalTime(t.Phases)})
+		t.Phases = append(t.Phases, Phase{Name: name, Duration: t.Duration - TotalTime(t.Phases)})
 		return &t
 	}
 
@@ -92,10 +93,10 @@ func finishTiming(router *Router, set *ViewSet, op *Operation, now int64) *Timin
 		t.Phases = t.Phases[:len(t.Phases)-1]
 	}
 
-	t.Phases = append(t.Phases, Phase{PhaseGateway, max(0, response.At-t.Start-TotalTime(t.Phases))})
+	t.Phases = append(t.Phases, Phase{Name: PhaseGateway, Duration: max(0, response.At-t.Start-TotalTime(t.Phases))})
 	for i, micros := range response.Times {
-		t.Phases = append(t.Phases, Phase{NodePhases[i], int64(micros) * int64(time.Microsecond)})
+		t.Phases = append(t.Phases, Phase{Name: NodePhases[i], Duration: int64(micros) * int64(time.Microsecond)})
 	}
-	t.Phases = append(t.Phases, Phase{phaseLink, max(0, t.Duration-TotalTime(t.Phases))})
+	t.Phases = append(t.Phases, Phase{Name: phaseLink, Duration: max(0, t.Duration-TotalTime(t.Phases))})
 	return &t
 }

@@ -30,11 +30,11 @@ type uniqueJob struct {
 }
 
 // AwaitConstraints returns the cluster's constraints. If no node has reported them yet, it waits for that until the
-// deadline of a request that arrived at the time began.
-func AwaitConstraints(router *Router, began int64) *shard.Constraints {
+// deadline.
+func AwaitConstraints(router *Router, deadline int64) *shard.Constraints {
 	for {
 		set := router.Views.Load()
-		left := time.Duration(began-host.Clock()) + router.Config.Deadline
+		left := time.Duration(deadline - host.Clock())
 		if set.Heard || left <= 0 {
 			return &set.Constraints
 		}
@@ -71,24 +71,25 @@ func hasStepResponse(op *Operation) bool {
 // step, or leaves the job's result in the operation's Outcome.
 func takeStep(router *Router, w *Wave, i int, p *pass) {
 	op := &w.Operations[i]
-	if op.unique == nil {
+	if op.unique == nil { // the write began without steps, but its leader has demanded a reservation
 		op.unique = &uniqueJob{job: unique.Written(op.Message.Record.ID)}
 	}
 	u := op.unique
 	response := op.Outcome.Message
 
+	// Collect the responses: those of a nested wave, or the operation's own, or none before the first step.
 	answered := u.nested.ended
 	u.nested.ended = nil
 	if answered == nil && response != nil {
 		answered = w.Operations[i : i+1]
 	}
-
 	replies := make([]shard.Reply, 0, 1)
 	for j := range answered {
 		replies = append(replies, peer.OutcomeOf(answered[j].Outcome.Message))
 		noteNodes(u, &answered[j])
 	}
 
+	// Let the job decide what follows. If nothing does, its result takes the place of the last response.
 	var next unique.Next
 	known := unique.Known{Constraints: &p.views.Constraints, Views: p.views.Views, Took: timeTaken(answered, p.now)}
 	u.job, next = unique.Step(u.job, known, replies)
@@ -102,7 +103,7 @@ func takeStep(router *Router, w *Wave, i int, p *pass) {
 		return
 	}
 
-	// The previous step is settled. Its attempts that are still pending count only against maxPendingAttempts.
+	// Begin the next step. Attempts of the previous one that are still pending count only against maxPendingAttempts.
 	first := &next.Requests[0]
 	view := p.views.Views[first.Shard]
 	op.step++
@@ -114,7 +115,7 @@ func takeStep(router *Router, w *Wave, i int, p *pass) {
 	switch {
 	case len(next.Requests) > 1 && p.now < p.deadline: // otherwise Do gives up before it sends anything
 		startNestedWave(router, w, i, next, p)
-	case next.Kind == unique.WriteUser:
+	case next.Kind == unique.WriteUser: // a copy, because links may still read the original
 		op.request = new(op.Message)
 		op.request.Revision = first.Change.Revision
 		op.request.Tokens = first.Change.Tokens
@@ -127,11 +128,13 @@ func takeStep(router *Router, w *Wave, i int, p *pass) {
 func noteNodes(u *uniqueJob, op *Operation) {
 	node := op.Outcome.node
 	u.touched |= 1 << node
-	u.bypassed |= 1 << op.retry.view.Leader
-	u.bypassed &^= 1 << node
 	if other := shard.PeerIn(op.retry.view, node); op.Outcome.Message.Touched > 1 && other != shard.NoNode {
 		u.touched |= 1 << other
 	}
+
+	// The leader is bypassed from now on, unless it is the node that has responded.
+	u.bypassed |= 1 << op.retry.view.Leader
+	u.bypassed &^= 1 << node
 }
 
 // timeTaken returns how long the requests of a step took, or 0 if one was retried: the time of a failover says nothing
@@ -153,14 +156,4 @@ func ReplyOf(o *Outcome) shard.Reply { return peer.OutcomeOf(o.Message) }
 // writesUser reports whether an operation's current request can change a user.
 func writesUser(op *Operation) bool {
 	return op.request.Kind == wire.Write && shard.WritesUser(op.request.Op)
-}
-
-// constraintsOf returns the constraints in a wire.Views frame.
-func constraintsOf(m *wire.Message) shard.Constraints {
-	all := shard.Constraints{Revision: m.Revision}
-	for _, c := range m.Constraints {
-		all.List = append(all.List, shard.Constraint{Field: c.Field, State: c.State})
-	}
-
-	return all
 }

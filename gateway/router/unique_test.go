@@ -276,10 +276,10 @@ func TestANewRouterWaitsForTheConstraints(t *testing.T) {
 	router := &Router{Config: Config{Deadline: ample}, Views: NewViews(ViewSet{Changed: make(chan struct{})})}
 	go func() {
 		time.Sleep(10 * time.Millisecond)
-		publishViews(router, ViewSet{Heard: true, Constraints: shard.Constraints{Revision: 2}}, true)
+		publishViews(router, ViewSet{Heard: true, Constraints: shard.Constraints{Revision: 2}})
 	}()
 
-	if got := AwaitConstraints(router, host.Clock()); got.Revision != 2 {
+	if got := AwaitConstraints(router, host.Clock()+int64(router.Config.Deadline)); got.Revision != 2 {
 		t.Errorf("got %+v, want the first report's revision 2", got)
 	}
 }

@@ -1,18 +1,14 @@
 package router
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/shard"
 	"tandem/wire"
-	"tandem/wire/peer"
 )
 
 // errInvalidViews marks views that do not fit the cluster's layout.
@@ -25,7 +21,7 @@ type ViewSet struct {
 	History []ViewChange // the view changes since the first report, oldest first
 
 	Constraints shard.Constraints // the latest that a node has reported
-	Indexed     Indexed           // likewise
+	Indexed     Indexed           // the latest that a node has reported
 
 	// Private is at least as recent as every response that was delivered before this set was loaded (rule R86). So load
 	// the set after reading the users that it is meant for.
@@ -54,23 +50,8 @@ type ViewSet struct {
 
 // Indexed lists a cluster's field indexes. It is only a hint: a replica that lacks one says so, and the query scans.
 type Indexed struct {
-	Revision uint64
-	Names    []string
-}
-
-// viewReport passes the views or the topology that a node has sent from its link to mergeReports.
-type viewReport struct {
-	node        string
-	incarnation [16]byte
-	recovered   uint64
-	views       []wire.View
-	constraints shard.Constraints
-	indexed     Indexed
-	topology    *wire.Message // a wire.Cluster frame; nil in a report of views
-	revision    uint64        // that of the last topology on the same connection, to which the views belong
-
-	private shard.Private
-	adopted chan struct{} // set in a report of private attributes, and closed once they are published
+	Revision uint64   // the list with the highest one is the latest
+	Names    []string // such as attributes.plan
 }
 
 // NewViews returns a value for Router.Views that starts with the given set.
@@ -83,109 +64,12 @@ func NewViews(set ViewSet) *atomic.Pointer[ViewSet] {
 // CurrentViews returns the latest view set.
 func CurrentViews(views *atomic.Pointer[ViewSet]) ViewSet { return *views.Load() }
 
-// publishViews replaces the view set. If changed is true, it then wakes the goroutines that wait on the old set's
-// Changed channel.
-func publishViews(router *Router, set ViewSet, changed bool) {
-	if changed {
-		set.Changed = make(chan struct{})
-	}
-
+// publishViews replaces the view set, and then wakes the goroutines that wait on the old set's Changed channel. A set
+// that need wake nobody is simply stored in Router.Views.
+func publishViews(router *Router, set ViewSet) {
+	set.Changed = make(chan struct{})
 	old := router.Views.Swap(&set)
-	if changed {
-		close(old.Changed)
-	}
-}
-
-// mergeReports is the loop that merges the incarnations, topologies and views that nodes report into the ViewSet. It
-// takes ownership of running, the number of running links by node name (see publishNodes).
-func mergeReports(router *Router, running map[string]int) {
-	handshakes := map[string]clusterReport{}
-	majorityTimer := time.NewTimer(majorityTimeout)
-	late := false
-
-	// A recovered node takes back its shards one by one. Collect view changes briefly, so that similar changes can be
-	// logged in one line.
-	var unlogged []ViewChange
-	var logDue <-chan time.Time // nil while unlogged is empty
-	var lastWarning time.Time
-
-	for {
-		old := router.Views.Load()
-
-		select {
-		case report := <-router.clusterReports:
-			handshakes[report.node] = report
-			if set := chooseCluster(router, handshakes, late); isChoiceChanged(old, &set) {
-				publishNodes(router, set, running)
-				announceCluster(router, old, handshakes)
-			}
-			report.done <- struct{}{}
-
-		case <-majorityTimer.C:
-			late = true
-			publishNodes(router, chooseCluster(router, handshakes, late), running)
-			announceCluster(router, old, handshakes)
-
-		case <-router.stopping:
-			stopLinks(router, running)
-			close(router.outages)
-			return
-
-		case name := <-router.endedLinks:
-			countEndedLink(running, name)
-			if running[name] == 0 { // the node may already have new links under another number
-				router.metrics.NodeLeft(name)
-			}
-
-		case report := <-router.viewReports:
-			var changes []ViewChange
-			var err error
-			switch {
-			case report.adopted != nil:
-				if set := *old; report.incarnation == set.Cluster && report.private.Revision > set.Private.Revision {
-					set.Private = report.private
-					publishViews(router, set, false)
-				}
-				close(report.adopted)
-			case report.recovered < old.recovered:
-				continue // its link is being retired
-			case undoesTopology(&report, old):
-				clear(handshakes)
-				publishNodes(router, withoutTopology(router, old, &report), running)
-			case report.topology == nil:
-				changes, err = updateViews(router, report)
-			case isNewTopology(old, report.incarnation, report.topology):
-				set := *old
-				set.rosterOnly = false
-				set.Topology, err = peer.TopologyOf(report.topology, router.Layout.Shards)
-				if err = cmp.Or(err, checkRoster(set.Topology.Roster)); err == nil {
-					publishNodes(router, set, running)
-				}
-			}
-			if err != nil && time.Since(lastWarning) > minLogInterval {
-				router.log.Warn("ignoring a node's views", "peer", report.node, "error", err)
-				lastWarning = time.Now()
-			}
-
-			unlogged = append(unlogged, changes...)
-			if logDue == nil && len(unlogged) > 0 {
-				logDue = time.After(groupWindow)
-			}
-
-		case <-logDue:
-			logChanges(router, unlogged)
-			unlogged = nil
-			logDue = nil
-		}
-
-		// Forget the handshakes of nodes that have left. They must not count in chooseCluster, not even for a later
-		// node of the same name.
-		topology := &router.Views.Load().Topology
-		maps.DeleteFunc(handshakes, func(name string, _ clusterReport) bool {
-			return shard.SlotOf(topology.Slots, name) == shard.NoNode
-		})
-		logNodes(router, &old.Topology, topology)
-	}
+	close(old.Changed)
 }
 
 // updateViews publishes the reported views that are newer than the known ones, and returns the entries that it added to
@@ -226,7 +110,11 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 		set.Indexed = report.indexed
 	}
 	set.History = extendHistory(old.History, changes)
-	publishViews(router, set, len(changed) > 0 || !old.Heard)
+	if len(changed) > 0 || !old.Heard {
+		publishViews(router, set)
+	} else {
+		router.Views.Store(&set)
+	}
 
 	var involved [shard.MaxNodes]bool
 	for _, s := range changed {
@@ -260,6 +148,7 @@ func mergeViews(l shard.Layout, set *ViewSet, reported []wire.View) (views []sha
 
 	views = old
 	for s, v := range reported {
+		// Until the nodes change, a shard stays on its first pair of nodes.
 		first, second := shard.Pair(l, s)
 		straight := v.Leader == uint64(first) && v.Backup == uint64(second)
 		swapped := v.Leader == uint64(second) && v.Backup == uint64(first)
@@ -278,64 +167,11 @@ func mergeViews(l shard.Layout, set *ViewSet, reported []wire.View) (views []sha
 				errInvalidViews, s, v.Leader, v.Backup)
 		}
 
-		if len(changed) == 0 {
+		if len(changed) == 0 { // the old views are shared, and must not change
 			views = slices.Clone(old)
 		}
 		views[s] = shard.View{Epoch: v.Epoch, Leader: int(v.Leader), Backup: int(v.Backup), InSync: v.InSync}
 		changed = append(changed, s)
 	}
 	return views, changed, nil
-}
-
-const (
-	maxHistory  = 500                    // the number of view changes that the history keeps
-	groupWindow = 500 * time.Millisecond // similar view changes within this time are shown as one group
-)
-
-// ViewChange records a change of one shard's view.
-type ViewChange struct {
-	At     time.Time // when the gateway learned of the change
-	Shard  int
-	Change shard.ViewChange
-
-	// The nodes of the new view. They are kept by name, because a node's number can be reassigned to another node.
-	Leader, Backup string
-}
-
-// extendHistory returns history followed by changes, dropping the oldest entries to stay within maxHistory. It does not
-// modify its arguments.
-func extendHistory(history, changes []ViewChange) []ViewChange {
-	if len(changes) == 0 {
-		return history
-	}
-
-	keep := min(len(history), max(0, maxHistory-len(changes)))
-	return slices.Concat(history[len(history)-keep:], changes)
-}
-
-// GroupChanges combines changes that have the same reason, leader and backup and are close in time. It returns the
-// newest group first.
-func GroupChanges(history []ViewChange) []api.ViewChanges {
-	groups := []api.ViewChanges{}
-	for _, c := range slices.Backward(history) {
-		reason := shard.ViewChangeNames[c.Change]
-		i := slices.IndexFunc(groups, func(g api.ViewChanges) bool {
-			return g.Reason == reason && g.Leader == c.Leader && g.Backup == c.Backup && g.At.Sub(c.At) < groupWindow
-		})
-		if i < 0 {
-			i = len(groups)
-			groups = append(groups, api.ViewChanges{At: c.At, Reason: reason, Leader: c.Leader, Backup: c.Backup})
-		}
-		groups[i].Shards = append(groups[i].Shards, c.Shard)
-	}
-	return groups
-}
-
-// logChanges logs one line for each group of changes, oldest first.
-func logChanges(router *Router, changes []ViewChange) {
-	for _, g := range slices.Backward(GroupChanges(changes)) {
-		slices.Sort(g.Shards)
-		router.log.Info("shard views changed", "reason", g.Reason, "leader", g.Leader, "backup", g.Backup,
-			"shards", slices.Compact(g.Shards), "at", g.At)
-	}
 }
