@@ -5,20 +5,17 @@ import (
 	"encoding/base64"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/http"
-	"net/netip"
 	"strings"
 	"time"
 
 	"tandem/internal/host"
-	"tandem/internal/textfile"
 )
 
 // Token is an authenticated identity, from the token file or a JWT.
 type Token struct {
 	grant
-	Name    string
+	Name    string    // from the token file, or the subject of a JWT
 	Caller  string    // identifies the holder; the same for all of the holder's tokens and at every gateway
 	Waited  bool      // whether the lookup of this token waited for the JWT keys to be fetched
 	expires time.Time // when the token expires; zero for never
@@ -29,10 +26,10 @@ func RoleOf(t Token) int { return t.role }
 
 // Config names the sources of tokens.
 type Config struct {
-	Tokens      string // path of the token file
-	JWTKeys     string // path or URL of a JWK Set
-	JWTAudience string
-	JWTIssuer   string
+	Tokens      string            // path of the token file
+	JWTKeys     string            // path or URL of a JWK Set
+	JWTAudience string            // the audience that a JWT must have
+	JWTIssuer   string            // the issuer that a JWT must have
 	JWTRoles    string            // name of the JWT claim that holds the role
 	JWTRoleMap  map[string]string // maps values of the JWTRoles claim to roles
 
@@ -57,30 +54,17 @@ func Open(c Config, hasKeys chan struct{}, log *slog.Logger) (Lookup, error) {
 
 	var verifyJWT Lookup
 	if c.JWTKeys != "" {
-		if isExposed(c.JWTKeys) {
-			log.Warn("--jwt-jwks is not an https URL: anyone on the network path can substitute keys and forge JWTs")
+		keys, err := openKeySource(c.JWTKeys, hasKeys, log)
+		if err != nil {
+			return nil, err
 		}
-
-		pipes := textfile.ReadPipes(c.JWTKeys)
-		set, err := parseKeys(readKeys(c.JWTKeys, pipes))
-		if err != nil && !isURL(c.JWTKeys) {
-			return nil, fmt.Errorf("%s: %w", c.JWTKeys, err)
-		}
-		if err == nil {
-			close(hasKeys)
-		}
-		logSkipped(log, set.skipped, nil)
-
-		// Start even if the key server is unreachable, because it may come back soon. Until it does, only the tokens in
-		// the token file are accepted.
-		keys := newKeySource(set)
-		go watchKeys(c.JWTKeys, pipes, err, keys, hasKeys, log)
 		verifyJWT = newJWTLookup(c, keys, log)
 	}
 
 	return func(sent string) (Token, error) {
 		token, err := findToken(*current.Load(), sent, time.Now())
-		if err == errUnknown && verifyJWT != nil && strings.Count(sent, ".") == 2 {
+		mayBeJWT := verifyJWT != nil && strings.Count(sent, ".") == 2 // header.payload.signature
+		if err == errUnknown && mayBeJWT {
 			return verifyJWT(sent)
 		}
 
@@ -113,7 +97,11 @@ type Decision struct {
 // Decide checks the result of a Lookup against the role that a request needs.
 func Decide(t Token, lookupErr error, needed int) Decision {
 	if lookupErr != nil {
-		return Decision{http.StatusUnauthorized, lookupErr.Error(), `Bearer realm="tandem", error="invalid_token"`}
+		return Decision{
+			Status:    http.StatusUnauthorized,
+			Detail:    lookupErr.Error(),
+			Challenge: `Bearer realm="tandem", error="invalid_token"`,
+		}
 	}
 	if t.role >= needed {
 		return Decision{}
@@ -145,50 +133,5 @@ func CancelWhenInvalid(stream context.Context, cancel func(), lookup Lookup, sen
 		if err != nil || token.role < needed || lostPrivate {
 			return
 		}
-	}
-}
-
-// The response to a failed authentication is delayed by MinDelay, doubling with each failure up to MaxDelay.
-const (
-	MinDelay = 10 * time.Millisecond
-	MaxDelay = time.Second
-
-	forgetAfter = time.Minute // an address is forgotten after this long without a failure
-	maxClients  = 1 << 14     // how many client addresses are tracked separately; further ones share one entry
-)
-
-// Failure is a failed authentication from an address. Wait receives the delay for its response.
-type Failure struct {
-	Client netip.Addr
-	Wait   chan<- time.Duration
-}
-
-type penalty struct {
-	delay time.Duration
-	last  time.Time
-}
-
-// ThrottleFailures is the loop that tracks failed authentications by address and assigns their delays.
-func ThrottleFailures(failures <-chan Failure) {
-	penalties := map[netip.Addr]penalty{}
-	sweptAt := time.Now()
-
-	for f := range failures {
-		now := time.Now()
-		if now.Sub(sweptAt) > forgetAfter {
-			sweptAt = now
-			maps.DeleteFunc(penalties, func(_ netip.Addr, p penalty) bool { return now.Sub(p.last) > forgetAfter })
-		}
-
-		if _, tracked := penalties[f.Client]; !tracked && len(penalties) >= maxClients {
-			f.Client = netip.Addr{}
-		}
-
-		delay := MinDelay
-		if p := penalties[f.Client]; now.Sub(p.last) <= forgetAfter {
-			delay = min(2*p.delay, MaxDelay)
-		}
-		penalties[f.Client] = penalty{delay, now}
-		f.Wait <- delay
 	}
 }

@@ -22,7 +22,7 @@ const grantNames = "monitor, read, write, admin, read+private or write+private"
 
 // grant is what a token allows.
 type grant struct {
-	role    int
+	role    int  // None, or an index into Roles
 	Private bool // whether the role extends to private attributes
 }
 
@@ -35,13 +35,16 @@ func parseGrant(words ...string) grant {
 	all := noGrant
 	for _, word := range words {
 		name, private := strings.CutSuffix(word, "+private")
-		role := slices.Index(Roles, name)
+		role := slices.Index(Roles, name) // None if there is no such role
 
 		switch {
 		case word == "private":
 			all.Private = true
-		case !private || role >= Read:
-			all = grant{max(all.role, role), all.Private || private || role == Admin}
+		case private && role < Read:
+			// Only a role that reads users can extend to their private attributes, so the word is invalid.
+		default:
+			all.role = max(all.role, role)
+			all.Private = all.Private || private || role == Admin
 		}
 	}
 

@@ -25,12 +25,13 @@ import (
 const (
 	fetchTimeout   = 5 * time.Second
 	maxKeySetBytes = 1 << 20
+	maxRedirects   = 3
 )
 
 // key is a public key that verifies JWTs.
 type key struct {
 	id, alg string // the key's kid and alg; each is "" if the JWK Set omits it
-	public  any
+	public  any    // an RSA, ECDSA or Ed25519 key
 }
 
 // keySet is the content of a JWK Set.
@@ -64,12 +65,13 @@ func readKeys(source string, pipes textfile.Pipes) ([]byte, error) {
 	if len(text) > maxKeySetBytes {
 		return nil, fmt.Errorf("expected a JWK Set of at most %d bytes", maxKeySetBytes)
 	}
-	return bytes.TrimPrefix(text, []byte("\ufeff")), err
+	return bytes.TrimPrefix(text, []byte("\ufeff")), err // without a byte order mark
 }
 
 // checkRedirect limits redirects and rejects those from https to http, where an attacker could substitute keys.
 func checkRedirect(next *http.Request, before []*http.Request) error {
-	if len(before) > 3 || before[0].URL.Scheme == "https" && next.URL.Scheme != "https" {
+	leavesHTTPS := before[0].URL.Scheme == "https" && next.URL.Scheme != "https"
+	if len(before) > maxRedirects || leavesHTTPS {
 		return fmt.Errorf("not following the redirect to %s: too many redirects, or one from https to http",
 			next.URL.Redacted())
 	}

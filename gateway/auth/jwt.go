@@ -6,16 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 	"golang.org/x/time/rate"
-
-	"tandem/internal/proc"
 )
 
 const (
@@ -65,7 +60,7 @@ func newJWTLookup(c Config, keys keySource, log *slog.Logger) Lookup {
 		for waited := false; ; waited = true {
 			seen := keys.current.Load()
 			claims := jwt.MapClaims{}
-			checked := &audienceClaims{claims, cmp.Or(c.JWTAudienceClaim, "aud")}
+			checked := &audienceClaims{MapClaims: claims, name: cmp.Or(c.JWTAudienceClaim, "aud")}
 			parsed, err := parser.ParseWithClaims(sent, checked, seen.keysFor)
 			if err == nil {
 				subject, _ := claims.GetSubject()
@@ -115,7 +110,9 @@ func (s keySet) keysFor(token *jwt.Token) (any, error) {
 	id, hasID := token.Header["kid"]
 	var matching jwt.VerificationKeySet
 	for _, k := range s.keys {
-		if (!hasID || id == k.id) && (k.alg == "" || k.alg == token.Method.Alg()) {
+		fitsID := !hasID || id == k.id
+		fitsAlgorithm := k.alg == "" || k.alg == token.Method.Alg()
+		if fitsID && fitsAlgorithm {
 			matching.Keys = append(matching.Keys, k.public)
 		}
 	}
@@ -130,8 +127,10 @@ func (s keySet) keysFor(token *jwt.Token) (any, error) {
 // needsOtherKey reports whether a JWT may have been rejected only because its key is not in the set yet. That includes
 // a wrong signature, because some providers put no key id in their JWTs, or reuse the id when they replace a key.
 func needsOtherKey(token *jwt.Token, err error) bool {
-	return errors.Is(err, errNoKey) ||
-		errors.Is(err, jwt.ErrTokenSignatureInvalid) && slices.Contains(jwtMethods, token.Method.Alg())
+	// The parser also reports an algorithm that is not accepted as an invalid signature.
+	isWrongSignature := errors.Is(err, jwt.ErrTokenSignatureInvalid) && slices.Contains(jwtMethods, token.Method.Alg())
+
+	return errors.Is(err, errNoKey) || isWrongSignature
 }
 
 func rejectionReason(err error) string {
@@ -142,87 +141,4 @@ func rejectionReason(err error) string {
 	}
 
 	return "not valid"
-}
-
-// renewedClaims are the claims whose values change each time a caller's JWT is refreshed.
-var renewedClaims = []string{"exp", "iat", "nbf", "jti"}
-
-// callerOf identifies the holder of a JWT in a way that survives a refresh: by the issuer, the subject and the client
-// application, which providers name in different claims. A JWT without a subject is identified by all its claims except
-// renewedClaims.
-func callerOf(claims map[string]any) string {
-	subject, _ := claims["sub"].(string)
-	var client [4]string
-	for i, name := range [...]string{"client_id", "azp", "cid", "appid"} {
-		client[i], _ = claims[name].(string)
-	}
-
-	var identity any = []any{claims["iss"], subject, cmp.Or(client[:]...)}
-	if subject == "" {
-		lasting := maps.Clone(claims)
-		for _, name := range renewedClaims {
-			delete(lasting, name)
-		}
-		identity = lasting
-	}
-
-	text, _ := json.Marshal(identity) // cannot fail, as the claims came from JSON; map keys are sorted
-	return "jwt " + string(text)
-}
-
-// claimStep matches one name in a path of claims, and the dot after it. A name with dots stands in double quotes.
-// Guessing which dots belong to a name would let a claim grant roles that the operator did not choose.
-var claimStep = regexp.MustCompile(`(?:"([^"]*\.[^"]*)"|([^.]*))\.`)
-
-// roleWords returns the words of a claim, for parseGrant. The claim is a list, a space-separated string or ZITADEL's
-// object. name is the claim's name, or a dotted path to a nested claim. If roleMap has entries, only the values that it
-// lists grant roles, because a provider's "admin" may be meant for another service.
-func roleWords(claims map[string]any, name string, roleMap map[string]string) []string {
-	value, found := claims[name]
-	if !found {
-		value = claims
-		for _, step := range claimStep.FindAllStringSubmatch(name+".", -1) {
-			within, _ := value.(map[string]any)
-			value = within[cmp.Or(step[1], step[2])]
-		}
-	}
-
-	var words []string
-	switch named := value.(type) {
-	case string:
-		words = strings.Fields(named)
-	case []any:
-		for _, word := range named {
-			text, _ := word.(string)
-			words = append(words, text)
-		}
-	case map[string]any:
-		// ZITADEL maps each role to the organizations in which the user has it. The keys of any other object may be
-		// applications, or roles that are denied.
-		isZITADEL := strings.HasPrefix(name, "urn:zitadel:iam:org:project:")
-		for role, within := range named {
-			if organizations, _ := within.(map[string]any); isZITADEL && len(organizations) > 0 {
-				words = append(words, role)
-			}
-		}
-	}
-
-	if len(roleMap) > 0 {
-		for i, word := range words {
-			words[i] = roleMap[word]
-		}
-	}
-
-	return words
-}
-
-// CheckRoleMap validates the value of --jwt-role-map. The error wraps proc.ErrSettings.
-func CheckRoleMap(roleMap map[string]string) error {
-	for value, role := range roleMap {
-		if value == "" || parseGrant(role) == noGrant {
-			return fmt.Errorf("%w: --jwt-role-map: expected VALUE=ROLE with private or the role %s, found %q",
-				proc.ErrSettings, grantNames, value+"="+role)
-		}
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -36,8 +37,32 @@ type keySource struct {
 	wanted  chan struct{} // signaled when a JWT waits for a fetch
 }
 
+// openKeySource loads the JWK Set from a file or URL, and keeps reloading it. It closes hasKeys once it has keys.
+func openKeySource(source string, hasKeys chan struct{}, log *slog.Logger) (keySource, error) {
+	if isExposed(source) {
+		log.Warn("--jwt-jwks is not an https URL: anyone on the network path can substitute keys and forge JWTs")
+	}
+
+	// A bad file is an error. But start even if a key server is unreachable, because it may come back soon. Until it
+	// does, only the tokens in the token file are accepted.
+	pipes := textfile.ReadPipes(source)
+	set, err := parseKeys(readKeys(source, pipes))
+	if err != nil && !isURL(source) {
+		return keySource{}, fmt.Errorf("%s: %w", source, err)
+	}
+	if err == nil {
+		close(hasKeys)
+	}
+	logSkipped(log, set.skipped, nil)
+
+	keys := newKeySource(set)
+	go watchKeys(source, pipes, err, keys, hasKeys, log)
+
+	return keys, nil
+}
+
 func newKeySource(set keySet) keySource {
-	keys := keySource{new(atomic.Pointer[fetched]), make(chan struct{}, 1)}
+	keys := keySource{current: new(atomic.Pointer[fetched]), wanted: make(chan struct{}, 1)}
 	keys.current.Store(&fetched{keySet: set, replaced: make(chan struct{})})
 
 	return keys
@@ -72,21 +97,20 @@ func watchKeys(source string, pipes textfile.Pipes, err error, keys keySource, h
 			log.Error("cannot load the JWT keys; keeping the previous ones", "from", source, "error", err)
 		}
 
-		interval := refreshInterval
-		if !isURL(source) || !loaded {
+		// The next load is due after interval. A JWT that waits for its key brings it forward, but only to minInterval.
+		minInterval, interval := minFetchInterval, refreshInterval
+		switch {
+		case !isURL(source):
+			minInterval, interval = minReadInterval, pollInterval
+		case !loaded:
 			interval = pollInterval
-		} else if err != nil {
+		case err != nil:
 			interval = retryInterval
 		}
+		time.Sleep(minInterval)
+		host.Await(keys.wanted, interval-minInterval)
 
-		pause := minFetchInterval
-		if !isURL(source) {
-			pause = minReadInterval
-		}
-
-		time.Sleep(pause)
-		host.Await(keys.wanted, interval-pause)
-
+		// Publish the result even after a failure, so that the waiting requests continue.
 		previous := keys.current.Load()
 		next := fetched{began: time.Now(), replaced: make(chan struct{})}
 		next.keySet, err = parseKeys(readKeys(source, pipes))

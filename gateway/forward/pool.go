@@ -33,11 +33,12 @@ type Aggregator struct {
 	// Counters of the reads that this aggregator served, and of the reads that went to the shard instead.
 	Served, Bypassed prometheus.Counter
 
-	name, address string
-	partition     string
-	cluster       func() [16]byte // the incarnation that the gateway serves; zero if it has not chosen one
-	transport     *http.Transport
-	slots         chan struct{} // a semaphore that enforces maxReads
+	name      string          // such as aggregator-0
+	address   string          // from --aggregators
+	partition string          // the --partition that its position in that list requires
+	cluster   func() [16]byte // the incarnation that the gateway serves; zero if it has not chosen one
+	transport *http.Transport // shared by the pool
+	slots     chan struct{}   // a semaphore that enforces maxReads
 
 	problem  *atomic.Pointer[error]  // why the aggregator cannot be used, or nil; written only by watch
 	stale    *atomic.Pointer[string] // why some of its shards are stale, or nil; written only by watch
@@ -55,7 +56,9 @@ func CheckAddresses(addresses []string) error {
 	for i, address := range addresses {
 		host, portText, _ := net.SplitHostPort(address) // both are empty after an error
 		port, err := strconv.ParseUint(portText, 10, 16)
-		if err != nil || port == 0 || host == "" || strings.ContainsAny(host, "/=@?# ") {
+		hasPort := err == nil && port != 0
+		hasHost := host != "" && !strings.ContainsAny(host, "/=@?# ")
+		if !hasHost || !hasPort {
 			return fmt.Errorf("expected host:port,host:port,… in the order of the partitions, found %q", address)
 		}
 		if slices.Contains(addresses[:i], address) {

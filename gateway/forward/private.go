@@ -9,7 +9,7 @@ import (
 )
 
 // Hides reports whether a reply is from a copy that lacks exactly the private attributes. An aggregator of an earlier
-// release cannot tell, once there have been any.
+// release does not say what it hides, so its reply passes only if no attribute has ever been private.
 func Hides(r Reply, private shard.Private) bool {
 	if r.private == nil {
 		return private.Revision == 0

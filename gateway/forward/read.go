@@ -24,9 +24,9 @@ type mismatchError struct{ error }
 
 // Reply is an aggregator's response.
 type Reply struct {
-	Status int // 0 if the request failed
-	ETag   string
-	Body   []byte
+	Status int    // 0 if the request failed
+	ETag   string // of the user
+	Body   []byte // the user or a problem; for a probe, an api.AggregatorReadiness
 
 	// Disconnected is set if the aggregator has no news of the user's shard, or is far behind it. For a probe, any shard
 	// counts.
@@ -45,6 +45,7 @@ func Read(a *Aggregator, id string, withMeta bool, timeout time.Duration) <-chan
 		return nil
 	}
 
+	// Take a slot, but do not wait for one.
 	select {
 	case a.slots <- struct{}{}:
 	default:
@@ -102,27 +103,39 @@ func get(a *Aggregator, path string, timeout time.Duration) (Reply, error) {
 		return Reply{}, err
 	}
 
+	if err := checkResponder(a, response, a.cluster()); err != nil {
+		return Reply{}, err
+	}
+
+	return Reply{
+		Status:       response.StatusCode,
+		ETag:         response.Header.Get("Etag"),
+		Body:         body,
+		Disconnected: response.Header.Get(api.DisconnectedHeader) != "",
+		private:      response.Header[api.PrivateHeader],
+	}, nil
+}
+
+// checkResponder returns a mismatchError unless a response is from the expected aggregator of the cluster ours, or
+// errStarting if it is too early to tell.
+func checkResponder(a *Aggregator, response *http.Response, ours uuid.UUID) error {
 	partition := response.Header.Get(api.PartitionHeader)
-	theirs, ours := response.Header.Get(api.IncarnationHeader), uuid.UUID(a.cluster())
+	theirs := response.Header.Get(api.IncarnationHeader)
 
 	switch {
 	case partition == "":
-		err = fmt.Errorf("the server is not an aggregator: it returned %s without the header %s", response.Status,
-			api.PartitionHeader)
+		return mismatchError{fmt.Errorf("the server is not an aggregator: it returned %s without the header %s",
+			response.Status, api.PartitionHeader)}
 	case partition != a.partition:
-		err = fmt.Errorf("the aggregator has --partition %s, but its position in --aggregators requires %s",
-			partition, a.partition)
+		return mismatchError{fmt.Errorf("the aggregator has --partition %s, but its position in --aggregators requires %s",
+			partition, a.partition)}
 	case response.Header.Get(api.AttributesHeader) == "":
-		err = errors.New("the aggregator runs a release that drops attributes; upgrade it")
+		return mismatchError{errors.New("the aggregator runs a release that drops attributes; upgrade it")}
 	case theirs == "" || ours == uuid.Nil:
-		return Reply{}, errStarting
+		return errStarting
 	case theirs != ours.String():
-		err = fmt.Errorf("the aggregator follows the cluster %s, but this gateway serves %s", theirs, ours)
-	}
-	if err != nil {
-		return Reply{}, mismatchError{err}
+		return mismatchError{fmt.Errorf("the aggregator follows the cluster %s, but this gateway serves %s", theirs, ours)}
 	}
 
-	return Reply{response.StatusCode, response.Header.Get("Etag"), body,
-		response.Header.Get(api.DisconnectedHeader) != "", response.Header[api.PrivateHeader]}, nil
+	return nil
 }

@@ -19,15 +19,21 @@ const (
 	// dialTimeout limits the name lookup and TCP connect together. It applies again to the TLS handshake.
 	dialTimeout = 2 * time.Second
 
-	idleTimeout = time.Minute
+	idleTimeout = time.Minute            // an unused connection to an aggregator is closed after this
 	acceptPause = 100 * time.Millisecond // the pause after Accept fails, as with too many open files
+	logBurst    = 10                     // how many rejected connections are logged in a burst; then one per second
 )
 
 // NewTransport returns the transport for requests to aggregators. If source has certificates, its dialer adds mutual
 // TLS itself, so URLs must begin with http:// either way. The transport ignores proxy settings in the environment.
 func NewTransport(source certs.Source) *http.Transport {
-	return &http.Transport{DialContext: dialer(source), MaxIdleConnsPerHost: maxReads, MaxConnsPerHost: maxReads + 1,
-		IdleConnTimeout: idleTimeout, DisableCompression: true}
+	return &http.Transport{
+		DialContext:         dialer(source),
+		MaxIdleConnsPerHost: maxReads,
+		MaxConnsPerHost:     maxReads + 1, // one for probes
+		IdleConnTimeout:     idleTimeout,
+		DisableCompression:  true,
+	}
 }
 
 func dialer(source certs.Source) func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -66,8 +72,8 @@ func finishHandshake(conn certs.Conn, source certs.Source, peer shard.Identity, 
 // gatewayListener accepts only connections whose client presents a gateway's certificate.
 type gatewayListener struct {
 	net.Listener
-	accepted chan net.Conn
-	closed   chan struct{}
+	accepted chan net.Conn // the connections whose handshake has succeeded
+	closed   chan struct{} // closed once the inner listener is
 }
 
 func (l gatewayListener) Accept() (net.Conn, error) {
@@ -81,7 +87,7 @@ func (l gatewayListener) Accept() (net.Conn, error) {
 
 // AcceptGateways wraps an aggregator's listener in mutual TLS.
 func AcceptGateways(inner net.Listener, source certs.Source, log *slog.Logger) net.Listener {
-	l := gatewayListener{inner, make(chan net.Conn), make(chan struct{})}
+	l := gatewayListener{Listener: inner, accepted: make(chan net.Conn), closed: make(chan struct{})}
 	go runAccept(l, source, log)
 
 	return l
@@ -91,7 +97,7 @@ func AcceptGateways(inner net.Listener, source certs.Source, log *slog.Logger) n
 // client delays no other.
 func runAccept(l gatewayListener, source certs.Source, log *slog.Logger) {
 	defer close(l.closed)
-	logLimit := rate.NewLimiter(1, 10)
+	logLimit := rate.NewLimiter(1, logBurst)
 
 	for {
 		raw, err := l.Listener.Accept()

@@ -27,8 +27,10 @@ const (
 // reads go there until a probe succeeds.
 func watch(a Aggregator, up, stale prometheus.Gauge, log *slog.Logger) {
 	log = log.With("aggregator", a.name, "address", a.address)
-	var logged time.Time
-	var reason string
+
+	// The last warning since the aggregator was up.
+	var warnedAt time.Time
+	var warnedOf string
 
 	for {
 		reply, err := get(&a, "/readyz", probeTimeout)
@@ -36,11 +38,13 @@ func watch(a Aggregator, up, stale prometheus.Gauge, log *slog.Logger) {
 		_ = json.Unmarshal(reply.Body, &readiness) // the headers decide; the body is only for operators
 		a.expires.Store(&readiness.Expires)
 		noteStaleness(&a, reply, readiness.Checks, stale, log)
+
+		// While the aggregator is up, wait for the next probe or a failed read.
 		if err == nil {
 			if a.problem.Swap(nil) != nil {
 				log.Info("reading from an aggregator")
 				up.Set(1)
-				logged, reason = time.Time{}, ""
+				warnedAt, warnedOf = time.Time{}, ""
 			}
 
 			select {
@@ -50,11 +54,13 @@ func watch(a Aggregator, up, stale prometheus.Gauge, log *slog.Logger) {
 			}
 		}
 
+		// It is down.
 		a.problem.Store(new(err))
 		up.Set(0)
 		_, mismatched := errors.AsType[mismatchError](err)
-		if !errors.Is(err, errStarting) && err.Error() != reason && (mismatched || time.Since(logged) > logInterval) {
-			logged, reason = time.Now(), err.Error()
+		isNews := !errors.Is(err, errStarting) && err.Error() != warnedOf
+		if isNews && (mismatched || time.Since(warnedAt) > logInterval) {
+			warnedAt, warnedOf = time.Now(), err.Error()
 			log.Warn("cannot use an aggregator; reading its users from the shards", "error", err)
 		}
 
@@ -71,7 +77,8 @@ func watch(a Aggregator, up, stale prometheus.Gauge, log *slog.Logger) {
 func noteStaleness(a *Aggregator, probe Reply, checks []api.CheckResult, stale prometheus.Gauge, log *slog.Logger) {
 	if !probe.Disconnected {
 		stale.Set(0)
-		if a.stale.Swap(nil) != nil && probe.Status != 0 {
+		wasStale := a.stale.Swap(nil) != nil
+		if hasResponded := probe.Status != 0; wasStale && hasResponded {
 			log.Info("an aggregator is no longer stale")
 		}
 		return

@@ -23,11 +23,11 @@ const (
 	maxNativeBuckets = 160
 )
 
-// Metrics holds the shared metrics. See New for their names, labels and descriptions.
+// Metrics holds the shared metrics. See New and addHistograms for their names, labels and descriptions.
 type Metrics struct {
 	Registry *prometheus.Registry // served at GET /metrics
 
-	CPUWaits *atomic.Pointer[delays.Log] // for delays.WatchCPU
+	CPUWaits *atomic.Pointer[delays.Log] // the recent waits for a CPU, which delays.WatchCPU records
 
 	// Metrics of client requests.
 	Requests     *prometheus.CounterVec
@@ -123,6 +123,16 @@ func New() Metrics {
 		UnderReplicated: gauges("tandem_shards_under_replicated",
 			"Shards that a node leads without a backup in sync. Only that node has their latest writes.", "node"),
 	}
+	addHistograms(&m)
+	exportZeros(m)
+	registerProcess(m)
+
+	return m
+}
+
+// exportZeros creates the series whose labels are known in advance, so that they are exported as 0 before their first
+// event.
+func exportZeros(m Metrics) {
 	for _, kind := range []string{"copy", "write", "reset"} {
 		m.FeedLines.WithLabelValues(kind)
 	}
@@ -133,9 +143,12 @@ func New() Metrics {
 		m.Retries.WithLabelValues(string(reason))
 	}
 	for _, reason := range shard.ViewChangeNames {
-		m.ViewChanges.WithLabelValues(reason) // export the series as 0 before the first change
+		m.ViewChanges.WithLabelValues(reason)
 	}
+}
 
+// addHistograms creates and registers the histograms.
+func addHistograms(m *Metrics) {
 	m.Durations = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "tandem_request_seconds",
 		Help:    "Request latency, by operation.",
@@ -160,8 +173,11 @@ func New() Metrics {
 		Help:    "Number of attempts that were sent to nodes for one get or write.",
 		Buckets: []float64{1, 2, 3, 5, 10, 20, 50},
 	})
-	registry.MustRegister(m.Durations, m.Scans, m.NodesTouched, m.Attempts)
+	m.Registry.MustRegister(m.Durations, m.Scans, m.NodesTouched, m.Attempts)
+}
 
+// registerProcess exports the metrics that describe the process itself.
+func registerProcess(m Metrics) {
 	build := prometheus.GaugeOpts{
 		Name:        "tandem_build_info",
 		Help:        "Always 1. The labels describe the build.",
@@ -173,15 +189,13 @@ func New() Metrics {
 		Help: "Waits of 20 ms or more for a CPU; at most one per second is counted.",
 	}
 	m.CPUWaits.Store(&delays.Log{})
-	registry.MustRegister(
+	m.Registry.MustRegister(
 		prometheus.NewCounterFunc(cpuWaits, func() float64 { return float64(m.CPUWaits.Load().Total) }),
 		prometheus.NewGaugeFunc(clock, func() float64 { return float64(time.Now().UnixMilli()) / 1000 }),
 		prometheus.NewGaugeFunc(build, func() float64 { return 1 }),
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	)
-
-	return m
 }
 
 // RegisterDroppedLogs exports the number of log lines that an output has dropped.
