@@ -41,18 +41,36 @@ func (c Client) Do(method, path, body string, headers ...string) Result {
 		request.Header.Add(headers[i], headers[i+1])
 	}
 
+	var got Result
 	if c.URL == "" {
-		recorder := httptest.NewRecorder()
-		c.Handler.ServeHTTP(recorder, request)
-		got := Result{recorder.Code, http.Header{}, recorder.Body.String()}
-		for name, values := range recorder.Header() {
-			got.Header[http.CanonicalHeaderKey(name)] = values // as a client would, when it parses the response
-		}
-		CheckDescribed(c.T, request, body, got)
-		return got
+		got = c.callHandler(request)
+	} else {
+		got = c.send(request)
+		request = request.Clone(request.Context())
+		request.URL.Path = strings.TrimPrefix(request.URL.Path, c.Prefix)
 	}
 
-	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request) // does not follow redirects
+	CheckDescribed(c.T, request, body, got)
+	return got
+}
+
+// callHandler passes a request directly to Handler.
+func (c Client) callHandler(request *http.Request) Result {
+	recorder := httptest.NewRecorder()
+	c.Handler.ServeHTTP(recorder, request)
+
+	got := Result{Status: recorder.Code, Header: http.Header{}, Body: recorder.Body.String()}
+	for name, values := range recorder.Header() {
+		got.Header[http.CanonicalHeaderKey(name)] = values // as a client would, when it parses the response
+	}
+	return got
+}
+
+// send sends a request on a new connection. It does not follow redirects.
+func (c Client) send(request *http.Request) Result {
+	c.T.Helper()
+
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil {
 		c.T.Fatal(err)
 	}
@@ -62,12 +80,7 @@ func (c Client) Do(method, path, body string, headers ...string) Result {
 	if err != nil {
 		c.T.Fatal(err)
 	}
-	got := Result{response.StatusCode, response.Header, string(text)}
-
-	request = request.Clone(request.Context())
-	request.URL.Path = strings.TrimPrefix(request.URL.Path, c.Prefix)
-	CheckDescribed(c.T, request, body, got)
-	return got
+	return Result{Status: response.StatusCode, Header: response.Header, Body: string(text)}
 }
 
 // Must is like Do, but fails the test unless the response has the given status and the standard headers. An error
@@ -98,11 +111,12 @@ func CheckProblem(t testing.TB, got Result) []string {
 		Status                    int
 		Errors                    []struct{ Field, Detail string }
 	}
-	if err := json.Unmarshal([]byte(got.Body), &p); err != nil ||
-		got.Header.Get("Content-Type") != "application/problem+json" {
+	err := json.Unmarshal([]byte(got.Body), &p)
+	if err != nil || got.Header.Get("Content-Type") != "application/problem+json" {
 		t.Errorf("not a problem response: %v in %s %.200s", err, got.Header.Get("Content-Type"), got.Body)
 	}
-	if p.Type != "about:blank" || p.Title != http.StatusText(got.Status) || p.Status != got.Status || p.Detail == "" {
+	matchesStatus := p.Status == got.Status && p.Title == http.StatusText(got.Status)
+	if p.Type != "about:blank" || p.Detail == "" || !matchesStatus {
 		t.Errorf("got status %d with problem %+v, want type about:blank, a detail, and the matching title and status",
 			got.Status, p)
 	}

@@ -60,14 +60,18 @@ func CheckExchange(j Judge, e Exchange) error {
 		return fmt.Errorf("%s %s: expected one of the statuses %v, found %d",
 			e.Request.Method, e.Request.URL, statuses, e.Status)
 	}
-	if e.Header.Get("Content-Type") != ndjson {
-		return checkSchemas(j, e, normalizeRequest(e))
-	}
 
-	if e.Request.Method != http.MethodPost {
-		return checkFeed(j, e)
+	switch {
+	case e.Header.Get("Content-Type") != ndjson:
+		return checkSchemas(j, e)
+	case e.Request.Method == http.MethodPost:
+		return checkBatch(j, e)
 	}
+	return checkFeed(j, e)
+}
 
+// checkBatch validates each line of a batch together with the line that responds to it.
+func checkBatch(j Judge, e Exchange) error {
 	isBlank := func(line string) bool { return strings.TrimSpace(line) == "" }
 	lines := slices.DeleteFunc(strings.Split(e.Sent, "\n"), isBlank)
 	responses := strings.Split(strings.TrimSpace(e.Body), "\n")
@@ -87,7 +91,7 @@ func CheckExchange(j Judge, e Exchange) error {
 		if result.Status >= http.StatusBadRequest {
 			e.Sent = `{"op":"delete","user":{"id":"a"}}`
 		}
-		errs = append(errs, checkSchemas(j, e, normalizeRequest(e)))
+		errs = append(errs, checkSchemas(j, e))
 	}
 	return errors.Join(errs...)
 }
@@ -96,7 +100,7 @@ func CheckExchange(j Judge, e Exchange) error {
 func checkFeed(j Judge, e Exchange) error {
 	for line := range strings.Lines(e.Body) {
 		e.Body = line
-		if err := checkSchemas(j, e, normalizeRequest(e)); err != nil {
+		if err := checkSchemas(j, e); err != nil {
 			return err
 		}
 	}
@@ -192,8 +196,10 @@ func normalizeRequest(e Exchange) *http.Request {
 
 	// Replace user ids that the validator would mistake for another path.
 	dir, name := path.Split(trimSlash(request.URL))
-	if name == "." || name == ".." || name == "batch" && request.Method != http.MethodPost ||
-		name == "changes" && request.Method != http.MethodGet {
+	isDots := name == "." || name == ".."
+	looksLikeBatch := name == "batch" && request.Method != http.MethodPost
+	looksLikeFeed := name == "changes" && request.Method != http.MethodGet
+	if isDots || looksLikeBatch || looksLikeFeed {
 		name = "other"
 	}
 	request.URL = &url.URL{Path: dir + name, RawQuery: request.URL.RawQuery}
@@ -201,6 +207,7 @@ func normalizeRequest(e Exchange) *http.Request {
 	// A body without a content type has the default type of its route.
 	switch {
 	case e.Sent == "" || request.Header.Get("Content-Type") != "":
+		// There is no body, or it has a type.
 	case request.Method == http.MethodPatch:
 		request.Header.Set("Content-Type", "application/merge-patch+json")
 	case name == "batch":
@@ -211,9 +218,9 @@ func normalizeRequest(e Exchange) *http.Request {
 	return request
 }
 
-// checkSchemas validates an exchange whose request and response bodies hold one JSON value each. normalized must be the
-// result of normalizeRequest(e).
-func checkSchemas(j Judge, e Exchange, normalized *http.Request) error {
+// checkSchemas validates an exchange whose request and response bodies hold one JSON value each.
+func checkSchemas(j Judge, e Exchange) error {
+	normalized := normalizeRequest(e)
 	body := io.NopCloser(strings.NewReader(e.Body))
 	response := &http.Response{StatusCode: e.Status, Header: e.Header, Request: normalized, Body: body}
 	inResponse, inRequest := j.validate(normalized, response)

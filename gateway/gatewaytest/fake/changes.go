@@ -55,7 +55,8 @@ func (s *Store) changes(name string, m *wire.Message) *wire.Message {
 
 		switch rejection := s.checkRole(name, &wire.Message{Kind: wire.List, Shard: c.Shard}); {
 		case rejection != nil:
-			run.State, response.Text = wire.RunUnavailable, rejection.Text
+			run.State = wire.RunUnavailable
+			response.Text = rejection.Text
 		case run.From.Epoch != 1 || run.From.LSN > run.Horizon.LSN:
 			run.State = wire.RunDiverged
 		case run.From.LSN < oldest.LSN:

@@ -15,8 +15,9 @@ func (s *Store) search(m *wire.Message) *wire.Message {
 	}
 
 	page := s.page(&wire.Message{Kind: wire.List, Shard: m.Shard, After: m.After, Limit: uint64(s.MaxPage)})
-	filter := shard.Filter{Fields: m.Fields, Email: m.Record.Email, Group: m.Record.Group}
-	simple := search.Query{Terms: search.Compile(filter, (*search.SimpleQuery)(m.Query), nil)}
+
+	// A frame of protocol version 5 has no Selection, but only the simple conditions.
+	simple := search.Query{Terms: search.Compile(filterOf(m), (*search.SimpleQuery)(m.Query), nil)}
 	q := cmp.Or((*search.Query)(m.Selection), &simple)
 	matcher := search.NewMatcher(q)
 
@@ -50,11 +51,12 @@ func (s *Store) searchIndexes(m *wire.Message) *wire.Message {
 		return &wire.Message{Kind: wire.Error, Code: wire.NoIndex, Text: "the fake has no index for this search"}
 	}
 
-	hits, matcher := &wire.Message{Kind: wire.Hits}, search.NewMatcher(&q)
+	matcher := search.NewMatcher(&q)
+	hits := &wire.Message{Kind: wire.Hits}
 	for i, at := range m.Set {
 		hits.Shard = at
 		rest := &wire.Message{Kind: wire.List, Shard: at, Limit: uint64(len(s.Users))}
-		if i == 0 {
+		if i == 0 { // the cursor applies only to the first shard
 			rest.After = m.After
 		}
 

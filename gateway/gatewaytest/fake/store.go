@@ -1,49 +1,59 @@
 package fake
 
 import (
-	"cmp"
-	"slices"
-	"sort"
 	"strconv"
 	"sync"
 	"time"
 
 	"tandem/internal/host"
 	"tandem/shard"
-	"tandem/shard/attributes"
 	"tandem/wire"
 )
 
 // Store holds the data that all fake nodes of a cluster share.
 type Store struct {
-	Mutex   sync.Mutex
-	Layout  shard.Layout
-	Views   []shard.View // by shard: the views that the nodes act on, whatever views they send to the gateway
-	Slots   []shard.Slot // the nodes that Views refers to; if nil, node i is db-i
-	Users   map[string]wire.Record
-	done    map[wire.RequestID]*wire.Message // the response to each write so far, so that a retry gets the same one
-	Last    uint64                           // the log sequence number (LSN) of the last write
-	MaxPage int                              // the most records in one frame of a list response
-	Pause   time.Duration                    // the delay before each frame of a list response
-	Order   map[int][]wire.Record            // cache for Ordered, by shard; set it to nil after changing Users
-	Logs    map[int][]wire.Entry             // by shard: the writes that the change feed can read
-	Trimmed map[int]uint64                   // by shard: the writes up to this LSN have been discarded from Logs
-	Indexes shard.IndexSet
+	Mutex sync.Mutex // guards all other fields
 
-	// Inactive makes the cluster one that has not activated capability.Attributes: it rejects attributes and the operation
-	// replace, and records no times.
+	// The cluster.
+	Layout  shard.Layout
+	Views   []shard.View   // by shard: the views that the nodes act on, whatever views they send to the gateway
+	Slots   []shard.Slot   // the nodes that Views refers to; if nil, node i is db-i
+	Indexes shard.IndexSet // which of the indexes on email and group exist
+
+	// Inactive makes the cluster one that has not activated capability.Attributes: it rejects attributes and the
+	// operation replace, and records no times.
 	Inactive bool
 
+	// The users.
+	Users map[string]wire.Record           // by id
+	Order map[int][]wire.Record            // cache for Ordered, by shard; set it to nil after changing Users
+	Last  uint64                           // the log sequence number (LSN) of the last write
+	done  map[wire.RequestID]*wire.Message // the response to each write so far, so that a retry gets the same one
+
+	// Lists and the change feed.
+	MaxPage int                  // the most records in one frame of a list response
+	Pause   time.Duration        // the delay before each frame of a list response
+	Logs    map[int][]wire.Entry // by shard: the writes that the change feed can read
+	Trimmed map[int]uint64       // by shard: the writes up to this LSN have been discarded from Logs
+
+	// Unique values.
 	constraints  shard.Constraints
-	reservations map[string]wire.Record
-	floors       map[string]uint64 // by user and reservation: the LSN up to which tokens are void
+	reservations map[string]wire.Record // by id
+	floors       map[string]uint64      // by user and reservation: the LSN up to which tokens are void
 }
 
 // NewStore returns an empty store with the views of a new cluster.
 func NewStore(layout shard.Layout) *Store {
-	s := &Store{Layout: layout, Users: map[string]wire.Record{}, done: map[wire.RequestID]*wire.Message{},
-		MaxPage: 1000, Logs: map[int][]wire.Entry{}, Trimmed: map[int]uint64{},
-		reservations: map[string]wire.Record{}, floors: map[string]uint64{}}
+	s := &Store{
+		Layout:       layout,
+		Users:        map[string]wire.Record{},
+		done:         map[wire.RequestID]*wire.Message{},
+		MaxPage:      maxLimit,
+		Logs:         map[int][]wire.Entry{},
+		Trimmed:      map[int]uint64{},
+		reservations: map[string]wire.Record{},
+		floors:       map[string]uint64{},
+	}
 	for i := range layout.Shards {
 		s.Views = append(s.Views, shard.InitialView(layout, i))
 	}
@@ -74,26 +84,18 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 		return response
 	}
 
-	current, exists := s.Users[m.Record.ID]
 	switch m.Kind {
 	case wire.Hello:
 		return &wire.Message{Kind: wire.Welcome, Clock: host.Clock() + ClockOffset, Greeting: Greeting(name)}
 	case wire.Ping:
 		return &wire.Message{Kind: wire.Pong, Clock: host.Clock() + ClockOffset}
 	case wire.Get:
-		if !exists {
-			return &wire.Message{Kind: wire.Outcome, Result: wire.Missing, Touched: 1}
+		if user, exists := s.Users[m.Record.ID]; exists {
+			return &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Record: user}
 		}
-		return &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Record: current}
+		return &wire.Message{Kind: wire.Outcome, Result: wire.Missing, Touched: 1}
 	case wire.Count, wire.CountBy:
-		response := &wire.Message{Kind: wire.Counts}
-		if m.Kind == wire.CountBy {
-			response.Kind = wire.Matches
-		}
-		for _, want := range m.Set {
-			response.Counts = append(response.Counts, wire.ShardCount{Shard: want, Users: uint64(len(s.selected(want, m)))})
-		}
-		return response
+		return s.count(m)
 	case wire.List, wire.ListBy:
 		return s.page(m)
 	case wire.Search:
@@ -101,187 +103,41 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 	case wire.Changes:
 		return s.changes(name, m)
 	}
-
-	if s.Inactive && shard.NeedsAttributes(m.Op, m.Record.Attributes) {
-		return &wire.Message{Kind: wire.Error, Code: wire.Unsupported, Text: "protocol version 5 is not active"}
-	}
-
-	// A retry of a write, recognized by its request id, gets the original response.
-	if before := s.done[m.Request]; before != nil {
-		again := *before
-		if !shard.IsRejection(again.Result) && again.Result != resultOf(m.Op, again.Result != wire.Created) {
-			return &wire.Message{Kind: wire.Outcome, Result: wire.Reused, Touched: 1}
-		}
-		return &again
-	}
-
-	response := s.write(m, current, exists)
-	if response.Result != wire.Unreserved { // the write is sent again, with tokens
-		s.done[m.Request] = new(*response)
-	}
-	return response
+	return s.writeOnce(m)
 }
 
 // checkRole returns an error response if the named node may not serve a request, and nil otherwise.
 func (s *Store) checkRole(name string, m *wire.Message) *wire.Message {
-	set := m.Set
-	if m.Kind == wire.Get || m.Kind == wire.Write || m.Kind == wire.List || m.Kind == wire.ListBy ||
-		(m.Kind == wire.Search && len(set) == 0) {
-		set = []uint64{m.Shard}
+	needsLeader := m.Kind == wire.Get || m.Kind == wire.Write
+	isList := m.Kind == wire.List || m.Kind == wire.ListBy
+	isScan := m.Kind == wire.Search && len(m.Set) == 0
+	shards := m.Set
+	if needsLeader || isList || isScan {
+		shards = []uint64{m.Shard}
 	}
 
-	for _, at := range set {
+	for _, at := range shards {
 		v := s.Views[at]
-		leads := name == "db-"+strconv.Itoa(v.Leader)
-		backs := name == "db-"+strconv.Itoa(v.Backup)
-		if s.Slots != nil {
-			leads = name == s.Slots[v.Leader].Name
-			backs = name == s.Slots[v.Backup].Name
-		}
-		if s.Slots != nil && !leads && !backs {
+		isLeader := name == s.nameOf(v.Leader)
+		isBackup := name == s.nameOf(v.Backup)
+		if s.Slots != nil && !isLeader && !isBackup {
 			return &wire.Message{Kind: wire.Error, Code: wire.NotHere, Text: "this node has no replica of the shard"}
 		}
 
-		backs = backs && v.InSync
-		if m.Kind == wire.Get || m.Kind == wire.Write {
-			backs = false
-		}
-		if !leads && !backs {
+		servesAsBackup := isBackup && v.InSync && !needsLeader
+		if !isLeader && !servesAsBackup {
 			return &wire.Message{Kind: wire.Error, Code: wire.NotLeader, Text: "another node leads the shard"}
 		}
 	}
 	return nil
 }
 
-func (s *Store) write(m *wire.Message, current wire.Record, exists bool) *wire.Message {
-	rejection := &wire.Message{Kind: wire.Outcome, Touched: 1, Record: wire.Record{ID: m.Record.ID}}
-	switch {
-	case m.Match.Kind != 0 && !matches(m.Match, current), m.Unless.Kind != 0 && matches(m.Unless, current):
-		rejection.Result = wire.Mismatch
-		rejection.Record = current
-		return rejection
-	case m.Op == wire.Create && exists:
-		rejection.Result = wire.Exists
-		rejection.Record = current
-		return rejection
-	case m.Op != wire.Create && m.Op != wire.Replace && !exists:
-		rejection.Result = wire.Missing
-		return rejection
+// nameOf returns the name of a node number.
+func (s *Store) nameOf(node int) string {
+	if s.Slots == nil {
+		return "db-" + strconv.Itoa(node)
 	}
-
-	next := m.Record
-	if m.Op == wire.Update {
-		next = current
-		if m.Fields&wire.HasName != 0 {
-			next.Name = m.Record.Name
-		}
-		if m.Fields&wire.HasEmail != 0 {
-			next.Email = m.Record.Email
-		}
-		if m.Fields&wire.HasGroup != 0 {
-			next.Group = m.Record.Group
-		}
-		if m.Fields&wire.HasAttributes != 0 {
-			next.Attributes = attributes.Merge(current.Attributes, m.Record.Attributes)
-		}
-	}
-	if shard.RecordText((*shard.Record)(&next)) > shard.MaxText {
-		rejection.Result = wire.Oversized
-		rejection.Record = current
-		return rejection
-	}
-
-	if rejection := s.checkTokens(m, current, next); rejection != nil {
-		return rejection
-	}
-
-	s.Last++
-	next.Epoch, next.LSN = 1, s.Last
-	if !s.Inactive && m.Op != wire.Delete {
-		next.Created, next.Updated = timesAfter(m, current)
-	}
-	s.Users[next.ID] = next
-	s.Order = nil
-	if m.Op == wire.Delete {
-		delete(s.Users, next.ID)
-	}
-	s.logWrite(resultOf(m.Op, exists), next)
-	return &wire.Message{Kind: wire.Outcome, Result: resultOf(m.Op, exists), Touched: 2, Record: next}
-}
-
-// resultOf returns the result of an operation that succeeds. existed says whether the user existed before.
-func resultOf(op wire.Op, existed bool) wire.Result {
-	switch {
-	case op != wire.Replace:
-		return shard.SuccessOf(op)
-	case existed:
-		return wire.Updated
-	}
-	return wire.Created
-}
-
-// timesAfter returns a user's times after a write. current.ID is empty if the write creates the user.
-func timesAfter(m *wire.Message, current wire.Record) (created, updated int64) {
-	now := time.Now().UnixMilli()
-	switch {
-	case m.Op == wire.Replace && m.Fields&wire.HasCreated != 0:
-		return m.Record.Created, now
-	case current.ID == "":
-		return now, now
-	}
-	return current.Created, now
-}
-
-// matches reports whether a precondition names the current version of a user. current.ID is empty if the user does not
-// exist.
-func matches(c wire.Condition, current wire.Record) bool {
-	return current.ID != "" && (c.Kind == wire.AnyVersion ||
-		slices.Contains(c.Versions, wire.LogPosition{Epoch: current.Epoch, LSN: current.LSN}))
-}
-
-// Ordered returns the users of a shard in list order. The caller must hold Mutex.
-func (s *Store) Ordered(want int) []wire.Record {
-	if all, known := s.Order[want]; known {
-		return all
-	}
-
-	all := []wire.Record{}
-	for id, u := range s.Users {
-		if at, _ := shard.ShardOf(s.Layout, id); at == want {
-			all = append(all, u)
-		}
-	}
-
-	slices.SortFunc(all, func(a, b wire.Record) int { return cmp.Compare(s.listKey(a.ID), s.listKey(b.ID)) })
-
-	if s.Order == nil {
-		s.Order = map[int][]wire.Record{}
-	}
-	s.Order[want] = all
-	return all
-}
-
-// listKey returns the key by which a user is sorted within its shard.
-func (s *Store) listKey(id string) string {
-	_, bucket := shard.ShardOf(s.Layout, id)
-	return string(shard.AppendKey(nil, bucket, id))
-}
-
-func (s *Store) page(m *wire.Message) *wire.Message {
-	if m.Limit < 1 || m.Limit > 1000 {
-		return &wire.Message{Kind: wire.Error, Code: wire.BadRequest, Text: "expected a limit of 1 to 1000"}
-	}
-
-	all := s.selected(m.Shard, m)
-	users := uint64(len(all))
-	start := int(m.Offset)
-	if len(m.After) > 0 {
-		after := s.listKey(string(m.After)) // the cursor's user need not exist any more
-		start = sort.Search(len(all), func(i int) bool { return s.listKey(all[i].ID) > after })
-	}
-	all = all[min(start, len(all)):]
-	all = all[:min(int(m.Limit), len(all))]
-	return &wire.Message{Kind: wire.Page, Shard: m.Shard, Users: users, Records: all}
+	return s.Slots[node].Name
 }
 
 // Fill stores n users, with the ids u0, u1 and so on, bypassing the gateway.
@@ -330,47 +186,4 @@ func (s *Store) Put(users ...wire.Record) {
 		u.Epoch, u.LSN = 1, s.Last
 		s.Users[u.ID] = u
 	}
-}
-
-func filterOf(m *wire.Message) shard.Filter {
-	return shard.Filter{Fields: m.Fields, Email: m.Record.Email, Group: m.Record.Group}
-}
-
-// checkFilter returns an error response if a request has a filter that the nodes cannot serve, and nil otherwise.
-func (s *Store) checkFilter(m *wire.Message) *wire.Message {
-	if m.Kind != wire.CountBy && m.Kind != wire.ListBy {
-		return nil
-	}
-
-	filter := filterOf(m)
-	index := shard.IndexFor(&filter)
-	if !shard.HasIndex(s.Indexes, index) {
-		text := "the cluster has no " + shard.IndexNames[index] + " index"
-		return &wire.Message{Kind: wire.Error, Code: wire.NoIndex, Text: text}
-	}
-
-	shards := m.Set
-	if m.Kind == wire.ListBy {
-		shards = []uint64{m.Shard}
-	}
-	byEmail := &wire.Message{Fields: wire.HasEmail, Record: m.Record}
-	for _, at := range shards {
-		if index == shard.EmailIndex && len(s.selected(at, byEmail)) > shard.MaxEmailMatches {
-			return &wire.Message{Kind: wire.Error, Code: wire.TooMany, Text: "too many users have this email"}
-		}
-	}
-
-	return nil
-}
-
-// selected returns the users of a shard that a request's filter selects, in list order.
-func (s *Store) selected(at uint64, m *wire.Message) []wire.Record {
-	all := s.Ordered(int(at))
-	if m.Fields == 0 {
-		return all
-	}
-
-	filter := filterOf(m)
-
-	return slices.DeleteFunc(slices.Clone(all), func(u wire.Record) bool { return !shard.Matches(&filter, u.Email, u.Group) })
 }

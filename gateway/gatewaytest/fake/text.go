@@ -37,8 +37,13 @@ type TextPort struct {
 func StartTextPort(t testing.TB, name string) TextPort {
 	listener := Listen(t)
 
-	n := TextPort{proc.Member{Name: name, Address: listener.Addr().String()}, listener, &atomic.Pointer[Script]{},
-		make(chan string, 100), &atomic.Int64{}}
+	n := TextPort{
+		Member:   proc.Member{Name: name, Address: listener.Addr().String()},
+		Listener: listener,
+		Script:   &atomic.Pointer[Script]{},
+		Changes:  make(chan string, 100),
+		Accepted: &atomic.Int64{},
+	}
 	n.Script.Store(&Script{"STATUS": textapi.Status{Node: name, Cluster: "tandem", FreeBytes: new(uint64(1 << 40))}})
 
 	go func() {
@@ -63,10 +68,13 @@ func StartTextCluster(t testing.TB) (nodes []TextPort, state textapi.Nodes) {
 			Leads: 2, Backs: 2, Target: 4})
 	}
 
+	layout := shard.Layout{Nodes: len(nodes), Shards: TextShards}
 	for i, n := range nodes {
 		var replicas []map[string]any
 		for s := range TextShards {
-			if role := [...]string{"leader", "backup", ""}[(i+TextShards-s)%len(nodes)]; role != "" {
+			leader, backup := shard.Pair(layout, s)
+			roles := map[int]string{leader: "leader", backup: "backup"}
+			if role, hasRole := roles[i]; hasRole {
 				replicas = append(replicas, map[string]any{"shard": s, "role": role, "inSync": true, "bytes": 8 << 20})
 			}
 		}
@@ -83,7 +91,7 @@ func Adding(state textapi.Nodes, m proc.Member) textapi.Nodes {
 		{Shard: 2, From: "db-2", To: m.Name}}
 
 	return textapi.Nodes{Revision: state.Revision + 1, Index: state.Index + 1,
-		Nodes: append(state.Nodes[:3:3], joining), Ring: append(state.Ring[:3:3], m.Name),
+		Nodes: append(state.Nodes[:3:3], joining), Ring: append(state.Ring[:3:3], m.Name), // copies of the first three
 		Operation: &textapi.Operation{Kind: "add", Joining: m.Name, Replicas: len(moves), Moves: moves}}
 }
 
@@ -107,14 +115,15 @@ func serveText(n TextPort, conn net.Conn) {
 	defer conn.Close()
 
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
-		command, _, _ := strings.Cut(lines.Text(), " ")
+		line := lines.Text()
+		command, _, _ := strings.Cut(line, " ") // becomes the line's key in the script
 		if command == "INDEX" || command == "UNIQUE" {
-			command = lines.Text()
+			command = line
 		}
 		if command == "CHANGE" || strings.Contains(command, " CREATE ") || strings.Contains(command, " DROP ") {
-			n.Changes <- lines.Text()
+			n.Changes <- line
 		}
-		if strings.HasPrefix(lines.Text(), "CHANGE DRYRUN ") {
+		if strings.HasPrefix(line, "CHANGE DRYRUN ") {
 			command = "CHANGE DRYRUN"
 		}
 

@@ -65,22 +65,6 @@ func (n *Node) SendTopology(t shard.Topology) {
 	n.SendViews(n.Store.Current())
 }
 
-// Send sends a frame on all open connections of a node.
-func (n *Node) Send(m *wire.Message) {
-	n.Mutex.Lock()
-	defer n.Mutex.Unlock()
-	for _, conn := range n.Open {
-		_, _ = conn.Write(wire.NewCodec().AppendFrame(nil, m)) // some of the connections may be closed
-	}
-}
-
-// LastHello returns the last handshake request (wire.Hello) that a node has received, or nil.
-func (n *Node) LastHello() *wire.Message {
-	n.Mutex.Lock()
-	defer n.Mutex.Unlock()
-	return n.hello
-}
-
 // Without returns a function for SetViews that changes the views as the death of the given node would.
 func Without(node int) func(s int, v shard.View) shard.View {
 	return func(_ int, v shard.View) shard.View {
@@ -122,11 +106,4 @@ func (n *Node) SendViews(views []wire.View) {
 		// Ignore write errors, because some of the connections may be closed.
 		_, _ = conn.Write(wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Views, Views: views}))
 	}
-}
-
-// SetDeaf sets whether a node ignores every frame, as if it were partitioned or paused.
-func (n *Node) SetDeaf(deaf bool) {
-	n.Mutex.Lock()
-	defer n.Mutex.Unlock()
-	n.deaf = deaf
 }

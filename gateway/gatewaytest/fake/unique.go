@@ -42,10 +42,11 @@ func (s *Store) uniqueStep(m *wire.Message) *wire.Message {
 	current, exists := s.reservations[id]
 	response := &wire.Message{Kind: wire.Outcome, Result: wire.Missing, Touched: 1, Record: current}
 	switch {
-	case m.Revision != s.constraints.Revision:
+	case m.Revision != s.constraints.Revision: // the gateway knows other constraints
 		response.Result = wire.Unreserved
-	case m.Op == wire.Fence:
-		token, user := m.Tokens[0], shard.Record(s.Users[id])
+	case m.Op == wire.Fence: // voids a token of the user id, and reports whether that user has the value
+		token := m.Tokens[0]
+		user := shard.Record(s.Users[id])
 		s.floors[id+token.Reservation] = max(s.floors[id+token.Reservation], token.LSN)
 		if unique.Includes(unique.Gained(s.constraints.List, &shard.Record{}, &user), token.Reservation) {
 			response.Result = wire.Taken
@@ -63,7 +64,7 @@ func (s *Store) uniqueStep(m *wire.Message) *wire.Message {
 		next := m.Record
 		next.Epoch, next.LSN = 1, s.Last
 		s.reservations[id] = next
-		response.Result, response.Record, response.Touched = wire.Updated, s.reservations[id], 2
+		return &wire.Message{Kind: wire.Outcome, Result: wire.Updated, Touched: 2, Record: next}
 	}
 	return response
 }

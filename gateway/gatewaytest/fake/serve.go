@@ -1,0 +1,155 @@
+package fake
+
+import (
+	"bufio"
+	"cmp"
+	"net"
+	"time"
+
+	"tandem/wire"
+)
+
+// behaviour is a copy of the fields of a Node that determine its response to a frame.
+type behaviour struct {
+	hook          Hook
+	deaf          bool
+	views         []wire.View
+	cluster       *wire.Message
+	incarnation   [16]byte
+	maxVersion    uint64
+	failingChecks string
+}
+
+// Serve handles the frames of one connection until it ends.
+func (n *Node) Serve(conn net.Conn) {
+	defer conn.Close()
+	in := bufio.NewReader(conn)
+	codec := wire.NewCodec()
+
+	for {
+		body, err := wire.ReadFrame(in, nil)
+		if err != nil {
+			return
+		}
+		m := &wire.Message{}
+		if err := codec.Decode(m, body); err != nil {
+			return
+		}
+
+		b := n.receive(m)
+		action, response := n.decide(m, &b)
+		switch action {
+		case Silent:
+			continue
+		case HangUp:
+			return
+		}
+		response.ID = m.ID
+
+		isList := m.Kind == wire.List || m.Kind == wire.ListBy
+		if isList && response.Kind == wire.Page {
+			if err := n.sendPartialPages(conn, codec, response); err != nil {
+				return
+			}
+		}
+
+		// A handshake settles the protocol version, and is followed by the topology and the views.
+		isWelcome := m.Kind == wire.Hello && response.Kind == wire.Welcome
+		if isWelcome {
+			codec = codec.As(min(m.Greeting.Most, response.Greeting.Most))
+		}
+		frames := codec.AppendFrame(nil, response)
+		if isWelcome && b.cluster != nil {
+			frames = codec.AppendFrame(frames, b.cluster)
+		}
+		if isWelcome && b.views != nil {
+			frames = codec.AppendFrame(frames, &wire.Message{Kind: wire.Views, Views: b.views})
+		}
+		if _, err := conn.Write(frames); err != nil {
+			return
+		}
+	}
+}
+
+func isRequest(m *wire.Message) bool { return m.Kind != wire.Hello && m.Kind != wire.Ping }
+
+// receive records a frame, and returns the node's behaviour at that moment. The response is then made without holding
+// Mutex, because a hook may block or change the node.
+func (n *Node) receive(m *wire.Message) behaviour {
+	n.Mutex.Lock()
+	defer n.Mutex.Unlock()
+
+	if isRequest(m) {
+		n.received = append(n.received, m)
+	}
+	if m.Kind == wire.Hello {
+		n.hello = m
+	}
+	return behaviour{hook: n.hook, deaf: n.deaf, views: n.Views, cluster: n.Cluster, incarnation: n.Incarnation,
+		maxVersion: n.MaxVersion, failingChecks: n.FailingChecks}
+}
+
+// decide returns what the node does with a frame, and its response if it has one. Even a deaf node calls its hook.
+func (n *Node) decide(m *wire.Message, b *behaviour) (Action, *wire.Message) {
+	action := Respond
+	var response *wire.Message
+	if isRequest(m) && b.hook != nil {
+		action, response = b.hook(m)
+	}
+	if b.deaf {
+		return Silent, nil
+	}
+	if action != Respond {
+		return action, response
+	}
+
+	response = n.Store.Respond(n.Name, m)
+	switch m.Kind {
+	case wire.Hello:
+		response = completeWelcome(response, m, b)
+	case wire.Ping:
+		response.Text = b.failingChecks
+	}
+	return Respond, response
+}
+
+// completeWelcome adds what differs between nodes to the store's response to a handshake. It returns an error response
+// instead if the two sides name different clusters.
+func completeWelcome(welcome, hello *wire.Message, b *behaviour) *wire.Message {
+	var none [16]byte
+	if theirs := hello.Greeting.Incarnation; theirs != b.incarnation && theirs != none && b.incarnation != none {
+		return &wire.Message{Kind: wire.Error, Code: wire.WrongIncarnation, Text: "another incarnation"}
+	}
+
+	welcome.Greeting.Incarnation = b.incarnation
+	welcome.Greeting.Most = cmp.Or(b.maxVersion, wire.Most)
+	if b.cluster != nil {
+		welcome.Revision = b.cluster.Revision
+		welcome.Slots = b.cluster.Slots
+	}
+	return welcome
+}
+
+// sendPartialPages splits a list response into frames of at most MaxPage records. It sends all but the last frame, and
+// leaves the last frame's records in page for the caller to send.
+func (n *Node) sendPartialPages(conn net.Conn, codec wire.Codec, page *wire.Message) error {
+	n.Store.Mutex.Lock()
+	maxRecords := n.Store.MaxPage
+	pause := n.Store.Pause
+	n.Store.Mutex.Unlock()
+
+	for {
+		time.Sleep(pause)
+		if len(page.Records) <= maxRecords {
+			return nil
+		}
+
+		part := *page
+		part.More = true
+		part.Records = page.Records[:maxRecords]
+		page.Records = page.Records[maxRecords:]
+		if _, err := conn.Write(codec.AppendFrame(nil, &part)); err != nil {
+			return err
+		}
+	}
+}
