@@ -67,32 +67,34 @@ import (
 // and several can be in flight.
 type Appender struct {
 	Done     chan Appended // the results, in any order; it has a slot for each thread
-	requests C.int
+	requests C.int         // the pipe from which the threads take their work
 }
 
 // Appended is the result of a write to the WAL.
 type Appended struct {
-	Sequence uint64
-	Took     int64 // ns
+	Sequence uint64 // of the batch
+	Took     int64  // how long the write and its sync took, in ns
 	Err      error
 }
 
 // StartAppender starts an appender for the WAL of db. It runs for the life of the process.
 func StartAppender(db Database, threads int) (Appender, error) {
-	var requests, results [2]int
+	const readEnd, writeEnd = 0, 1
+	var requests, results [2]int // pipes
 	err := errors.Join(unix.Pipe2(requests[:], unix.O_CLOEXEC), unix.Pipe2(results[:], unix.O_CLOEXEC))
 	if err == nil {
-		err = unix.SetNonblock(results[0], true)
+		err = unix.SetNonblock(results[readEnd], true) // forwardResults then waits in Go's poller, not on a thread
 	}
 	if err != nil {
 		return Appender{}, fmt.Errorf("%w: starting the threads that write the WAL: %w", ErrIO, err)
 	}
 
-	a := Appender{Done: make(chan Appended, threads), requests: C.int(requests[1])}
+	a := Appender{Done: make(chan Appended, threads), requests: C.int(requests[writeEnd])}
 	for range threads {
-		go C.serve_appends(C.int(requests[0]), C.int(results[1]))
+		go C.serve_appends(C.int(requests[readEnd]), C.int(results[writeEnd]))
 	}
-	go forwardResults(os.NewFile(uintptr(results[0]), "the WAL's results"), filepath.Join(db.Dir, DirName), a.Done)
+	finished := os.NewFile(uintptr(results[readEnd]), "the WAL's results")
+	go forwardResults(finished, filepath.Join(db.Dir, DirName), a.Done)
 
 	return a, nil
 }

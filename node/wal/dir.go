@@ -41,11 +41,13 @@ func ListSegments(dir string) (numbers []uint64, unexpected []string, err error)
 	for _, entry := range entries {
 		name := entry.Name()
 		number, err := strconv.ParseUint(strings.TrimSuffix(name, segmentSuffix), 10, 64)
+		isSegment := err == nil && fmt.Sprintf(segmentFormat, number) == name // "2.wal" is none
+		isScratch := slices.Contains(scratchNames[:], name) && entry.Type().IsRegular()
 
 		switch {
-		case err == nil && fmt.Sprintf(segmentFormat, number) == name:
+		case isSegment:
 			numbers = append(numbers, number)
-		case !slices.Contains(scratchNames[:], name) || !entry.Type().IsRegular():
+		case !isScratch:
 			unexpected = append(unexpected, name)
 		}
 	}

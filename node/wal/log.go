@@ -21,9 +21,10 @@ type Database struct {
 // Log is the state of the WAL's single writer. Each batch passes through three steps, in this order: store.EncodeBatch,
 // NextSegment if NeedsSegment says so, and Append or Submit.
 //
-// Use only the Log that was returned last: copies share the file, the buffer and the totals. After an error, do not
-// write again, because a part of the failed write may be on disk.
-// SaveFlush uses nothing that writes change in place, so another goroutine may run it on a copy.
+// Use only the Log that was returned last. Copies share the file, the buffer and the totals, so a write through an
+// older one would overwrite a later batch. The one exception is SaveFlush, which uses none of these.
+//
+// After an error, do not write again, because a part of the failed write may be on disk.
 type Log struct {
 	// The encoder advances these two for each batch.
 	Sequence uint64 // sequence number of the last batch that was encoded
@@ -103,11 +104,10 @@ func Begin(db Database, r format.Recovery, start uint64, held []int) (Log, error
 
 // NeedsSegment reports whether NextSegment must be called before batch can be appended, and with how many blocks.
 func NeedsSegment(l Log, batch []byte) (blocks int, needed bool) {
-	const header, footer = 1, 1
 	n := format.BlocksOf(len(batch))
-	fits := l.open && l.next+n+footer <= l.blocks
+	fits := l.open && l.next+n+footerBlocks <= l.blocks
 
-	return header + n + footer, !fits
+	return headerBlocks + n + footerBlocks, !fits
 }
 
 // Append durably writes the batch that was encoded last to the current segment, which must have room for it.

@@ -39,12 +39,13 @@ func DropSpare(dir string) error {
 	return errors.Join(os.RemoveAll(filepath.Join(logDir, spareName)), os.RemoveAll(filepath.Join(logDir, stagedName)))
 }
 
-// PruneSegment removes a segment, or keeps its file as the spare. A segment that is already gone is not an error.
+// PruneSegment removes a segment, or keeps its file as the spare. A segment that is already gone is not an error. The
+// database must have flushed all its batches, and the older segments must be gone.
 //
 // The segment's name is removed durably before its file becomes the spare, which the writer may overwrite at any
 // moment. Otherwise a power loss could bring back the old name with another segment's header. Syncing each removal also
 // ensures that a power loss never leaves a gap between the remaining segments.
-func PruneSegment(path string, spare bool) error {
+func PruneSegment(path string, asSpare bool) error {
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err
@@ -52,7 +53,7 @@ func PruneSegment(path string, spare bool) error {
 	defer dir.Close()
 
 	staged := filepath.Join(dir.Name(), stagedName)
-	if spare {
+	if asSpare {
 		err = os.Rename(path, staged)
 	} else {
 		err = os.Remove(path)
@@ -67,7 +68,7 @@ func PruneSegment(path string, spare bool) error {
 		return err
 	}
 
-	if gone || !spare {
+	if gone || !asSpare {
 		return nil
 	}
 
@@ -83,33 +84,11 @@ func YieldSegments(dir string, bytes int64) (int64, error) {
 		return 0, err
 	}
 
-	var newest format.Header
-	segments := make([]space.LogSegment, len(numbers))
-	last := uint64(math.MaxUint64) // an upper bound on the sequence numbers in the segment
+	segments, flushed := describeSegments(dir, numbers)
+	const now = 0 // see describeSegments
+	n, freed := space.YieldLog(segments, flushed, now, bytes)
 
-	for i, number := range slices.Backward(numbers) {
-		segments[i].Last = math.MaxUint64
-
-		head, info, err := readSegmentHead(SegmentPath(dir, number))
-		header, ok := format.ReadHeader(head)
-		if i == len(numbers)-1 {
-			newest = header
-		}
-		if err != nil || !ok || header.LogID != newest.LogID || header.Segment != number {
-			continue
-		}
-
-		age := time.Since(info.ModTime())
-		if age < 0 { // the clock was set back; count from now, or the disk would stay full until it has caught up
-			_ = os.Chtimes(SegmentPath(dir, number), time.Time{}, time.Now())
-		}
-		segments[i] = space.LogSegment{Last: last, Bytes: info.Size(), Closed: -int64(age)}
-		if first := format.SequenceOf(head[format.BlockSize:], header.LogID, number); first > 0 {
-			last = first - 1
-		}
-	}
-
-	n, freed := space.YieldLog(segments, newest.Flushed, 0, bytes)
+	// Oldest first, so that an interruption leaves no gap.
 	for _, number := range numbers[:n] {
 		if err := PruneSegment(SegmentPath(dir, number), false); err != nil {
 			return 0, err
@@ -119,7 +98,45 @@ func YieldSegments(dir string, bytes int64) (int64, error) {
 	return freed, DropSpare(dir)
 }
 
-// readSegmentHead returns the header and the first block of a segment.
+// describeSegments returns what the first blocks of the given segments say about them, and the last batch that the
+// database has flushed according to the newest. Times are relative to the present, and so negative.
+func describeSegments(dir string, numbers []uint64) (segments []space.LogSegment, flushed uint64) {
+	const neverFlushed = math.MaxUint64 // a segment with this last batch is kept
+
+	// Go backwards, because a segment ends just before the first batch of a later one.
+	var newest format.Header
+	last := uint64(neverFlushed) // an upper bound on the sequence numbers in the segment
+	segments = make([]space.LogSegment, len(numbers))
+
+	for i, number := range slices.Backward(numbers) {
+		path := SegmentPath(dir, number)
+		head, info, err := readSegmentHead(path)
+		header, ok := format.ReadHeader(head)
+		if i == len(numbers)-1 {
+			newest = header
+		}
+
+		readable := err == nil && ok
+		belongs := header.LogID == newest.LogID && header.Segment == number
+		if !readable || !belongs {
+			segments[i].Last = neverFlushed
+			continue
+		}
+
+		age := time.Since(info.ModTime())
+		if age < 0 { // the clock was set back; count from now, or the disk would stay full until it has caught up
+			_ = os.Chtimes(path, time.Time{}, time.Now())
+		}
+		segments[i] = space.LogSegment{Last: last, Bytes: info.Size(), Closed: -int64(age)}
+		if first := format.SequenceOf(head[format.BlockSize:], header.LogID, number); first > 0 {
+			last = first - 1
+		}
+	}
+
+	return segments, newest.Flushed
+}
+
+// readSegmentHead returns a segment's header and the block after it.
 func readSegmentHead(path string) ([]byte, os.FileInfo, error) {
 	head := make([]byte, 2*format.BlockSize)
 	f, err := os.Open(path)

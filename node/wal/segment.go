@@ -15,6 +15,15 @@ import (
 	"tandem/shard/space"
 )
 
+// The blocks of a segment that hold no batch: its first, and the one after its last batch.
+const (
+	headerBlocks = 1
+	footerBlocks = 1
+)
+
+// initialBufferBytes is the size of a new Log's write buffer, which grows with the batches.
+const initialBufferBytes = 256 << 10
+
 // Flags for opening a segment for writing.
 const (
 	directFlags   = unix.O_RDWR | unix.O_DIRECT | unix.O_DSYNC // bypasses the page cache; writes are durable
@@ -35,7 +44,7 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	l := previous
 	l.open = false
 	l.segment++
-	l.next = 1
+	l.next = headerBlocks
 
 	fail := func(err error) (Log, error) {
 		return l, fmt.Errorf("%w: starting WAL segment %d: %w", ErrIO, l.segment, err)
@@ -51,7 +60,7 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	least := max(int64(blocks)*format.BlockSize, space.MinSegmentBytes)
 	wanted := max(least, l.nextSegmentBytes)
 	size := takeSpare(logDir, temp)
-	if size < least || size > 2*wanted {
+	if suitable := least <= size && size <= 2*wanted; !suitable { // a much larger file would waste space
 		size = wanted
 		if err := CreateZeroFile(temp, size); err != nil {
 			return fail(err)
@@ -60,45 +69,22 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	l.blocks = int(size / format.BlockSize)
 
 	if cap(l.buffer) < format.BlockSize {
-		l.buffer = alignedBuffer(256 << 10)
+		l.buffer = alignedBuffer(initialBufferBytes)
 	}
 	l.headerFlushed = l.note.Flushed
 	header := format.Header{LogID: l.note.LogID, Segment: l.segment, Flushed: l.headerFlushed, Blocks: l.blocks}
 	l.buffer = format.AppendHeader(l.buffer[:0], header)
 
-	// Write the header. Most file systems without direct I/O fail the open or the write with EINVAL.
-	var flags int
-	var err error
-	for _, flags = range flagChoices(temp) {
-		var f file
-		f, err = openFile(temp, flags)
-		if err == nil {
-			err = writeAt(f, l.buffer, 0)
-			if flags == bufferedFlags {
-				err = errors.Join(err, syncFile(f))
-			}
-			closeFile(f)
-		}
-
-		if !errors.Is(err, unix.EINVAL) {
-			break
-		}
-	}
+	flags, err := writeHeader(temp, l.buffer)
 	if err != nil {
 		return fail(err)
 	}
 	l.direct = flags == directFlags
 
-	// Rename the file to its segment name. An existing file with that name was not created by this WAL, and must not be
-	// replaced.
 	path := SegmentPath(l.db.Dir, l.segment)
-	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		return fail(fmt.Errorf("%s was not created by this node: %w", path, errors.Join(err, fs.ErrExist)))
-	}
-	if err := errors.Join(os.Rename(temp, path), durable.SyncDir(logDir)); err != nil {
+	if err := nameSegment(temp, path); err != nil {
 		return fail(err)
 	}
-
 	l.file, err = openFile(path, flags)
 	if err != nil {
 		return fail(err)
@@ -122,6 +108,38 @@ func NextSegment(previous Log, blocks int) (Log, error) {
 	}
 
 	return l, nil
+}
+
+// writeHeader durably writes the first block of a file, and returns the best flags with which that works.
+func writeHeader(path string, block []byte) (flags int, err error) {
+	for _, flags = range flagChoices(path) {
+		var f file
+		f, err = openFile(path, flags)
+		if err == nil {
+			err = writeAt(f, block, 0)
+			if flags == bufferedFlags {
+				err = errors.Join(err, syncFile(f))
+			}
+			closeFile(f)
+		}
+
+		// Most file systems without direct I/O fail the open or the write with EINVAL.
+		if !errors.Is(err, unix.EINVAL) {
+			break
+		}
+	}
+
+	return flags, err
+}
+
+// nameSegment durably renames a prepared file to its segment's path. An existing file there was not created by this
+// WAL, which uses no number twice, and must not be replaced.
+func nameSegment(prepared, path string) error {
+	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s was not created by this node: %w", path, errors.Join(err, fs.ErrExist))
+	}
+
+	return errors.Join(os.Rename(prepared, path), durable.SyncDir(filepath.Dir(path)))
 }
 
 // buffersDirectWrites reports whether writes to a file are known to pass through the page cache even if O_DIRECT is

@@ -17,8 +17,15 @@ import (
 // The file that stores the SyncNote has two slots that are written alternately, so one stays intact if a write is torn.
 const (
 	SyncNoteName     = "synced-to"
-	syncNoteSlotSize = 512
-	syncNoteSize     = 4*8 + 4 // start number, batch number, sequence number and boot id, then their CRC32C
+	syncNoteSlotSize = 512 // a sector, so that a write to one slot cannot tear the other
+
+	// A slot has these big-endian fields, at the given offsets, and then zeros.
+	noteStartAt    = 0
+	noteNumberAt   = 8
+	noteSequenceAt = 16
+	noteBootAt     = 24
+	noteCRCAt      = 32 // CRC32C of the fields before it
+	syncNoteSize   = 36
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -54,11 +61,11 @@ func BootID() uint64 {
 // appendSyncNote appends a note, padded to the size of a slot.
 func appendSyncNote(b []byte, note SyncNote) []byte {
 	slot := make([]byte, syncNoteSlotSize)
-	binary.BigEndian.PutUint64(slot, note.Head.Start)
-	binary.BigEndian.PutUint64(slot[8:], note.Head.Number)
-	binary.BigEndian.PutUint64(slot[16:], note.Sequence)
-	binary.BigEndian.PutUint64(slot[24:], note.Boot)
-	binary.BigEndian.PutUint32(slot[32:], crc32.Checksum(slot[:32], castagnoli))
+	binary.BigEndian.PutUint64(slot[noteStartAt:], note.Head.Start)
+	binary.BigEndian.PutUint64(slot[noteNumberAt:], note.Head.Number)
+	binary.BigEndian.PutUint64(slot[noteSequenceAt:], note.Sequence)
+	binary.BigEndian.PutUint64(slot[noteBootAt:], note.Boot)
+	binary.BigEndian.PutUint32(slot[noteCRCAt:], crc32.Checksum(slot[:noteCRCAt], castagnoli))
 
 	return append(b, slot...)
 }
@@ -67,17 +74,20 @@ func appendSyncNote(b []byte, note SyncNote) []byte {
 func newestSyncNote(data []byte) SyncNote {
 	var newest SyncNote
 	for ; len(data) >= syncNoteSize; data = data[min(syncNoteSlotSize, len(data)):] {
-		if crc32.Checksum(data[:32], castagnoli) != binary.BigEndian.Uint32(data[32:]) {
+		if crc32.Checksum(data[:noteCRCAt], castagnoli) != binary.BigEndian.Uint32(data[noteCRCAt:]) {
 			continue
 		}
 
-		head := walcheck.BatchHead{Start: binary.BigEndian.Uint64(data), Number: binary.BigEndian.Uint64(data[8:])}
-		if head.Start > newest.Head.Start || head.Start == newest.Head.Start && head.Number >= newest.Head.Number {
-			newest = SyncNote{
-				Head:     head,
-				Sequence: binary.BigEndian.Uint64(data[16:]),
-				Boot:     binary.BigEndian.Uint64(data[24:]),
-			}
+		var note SyncNote
+		note.Head.Start = binary.BigEndian.Uint64(data[noteStartAt:])
+		note.Head.Number = binary.BigEndian.Uint64(data[noteNumberAt:])
+		note.Sequence = binary.BigEndian.Uint64(data[noteSequenceAt:])
+		note.Boot = binary.BigEndian.Uint64(data[noteBootAt:])
+
+		laterProcess := note.Head.Start > newest.Head.Start
+		laterBatch := note.Head.Start == newest.Head.Start && note.Head.Number >= newest.Head.Number
+		if laterProcess || laterBatch {
+			newest = note
 		}
 	}
 

@@ -8,8 +8,12 @@ import (
 // BlockSize is the size of a block in bytes. It is a valid alignment for direct I/O.
 const BlockSize = 4096
 
-// A block is a blockHeader, then the payload, padded with zeros.
+// A block is a blockHeader, then the payload, padded with zeros. These are the offsets of its fields:
+//
+//	0     4       8       16        24         32      35      36     40
+//	| crc | magic | logID | segment | sequence | index | ahead | size | payload …
 const (
+	crcSize         = 4
 	blockHeaderSize = 40
 	maxPayload      = BlockSize - blockHeaderSize
 	blockMagic      = 0x314c5754 // "TWL1"
@@ -91,7 +95,7 @@ func AppendBatch(b []byte, logID, segment, sequence uint64, ahead int, batch []b
 		b = appendBlockHeader(b, h)
 		b = append(b, batch[:n]...)
 		b = append(b, zeros[:maxPayload-n]...)
-		binary.LittleEndian.PutUint32(b[start:], crc32.Checksum(b[start+4:], castagnoli))
+		binary.LittleEndian.PutUint32(b[start:], crc32.Checksum(b[start+crcSize:], castagnoli))
 
 		batch = batch[n:]
 		h.index++
@@ -107,7 +111,7 @@ func AppendHeader(b []byte, h Header) []byte {
 	b = binary.LittleEndian.AppendUint64(b, h.Flushed)
 	b = binary.LittleEndian.AppendUint64(b, uint64(h.Blocks))
 	b = append(b, zeros[:maxPayload-segmentHeaderSize]...)
-	binary.LittleEndian.PutUint32(b[start:], crc32.Checksum(b[start+4:], castagnoli))
+	binary.LittleEndian.PutUint32(b[start:], crc32.Checksum(b[start+crcSize:], castagnoli))
 
 	return b
 }
@@ -117,7 +121,7 @@ func AppendFooter(b []byte, logID, segment uint64) []byte {
 	start := len(b)
 	b = appendBlockHeader(b, blockHeader{logID: logID, segment: segment})
 	b = append(b, zeros[:maxPayload]...)
-	binary.LittleEndian.PutUint32(b[start:], crc32.Checksum(b[start+4:], castagnoli))
+	binary.LittleEndian.PutUint32(b[start:], crc32.Checksum(b[start+crcSize:], castagnoli))
 
 	return b
 }
@@ -129,8 +133,9 @@ func ReadHeader(segment []byte) (h Header, ok bool) {
 	}
 
 	block := decodeBlockHeader(segment)
-	intact := block.magic == blockMagic && block.crc == crc32.Checksum(segment[4:BlockSize], castagnoli)
-	if !intact || block.sequence != 0 || block.size != segmentHeaderSize {
+	intact := block.magic == blockMagic && block.crc == crc32.Checksum(segment[crcSize:BlockSize], castagnoli)
+	isHeader := block.sequence == 0 && block.size == segmentHeaderSize
+	if !intact || !isHeader {
 		return Header{}, false
 	}
 

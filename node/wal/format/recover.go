@@ -18,7 +18,7 @@ type Note struct {
 // Segment is a segment file as recovery finds it.
 type Segment struct {
 	Number uint64
-	Bytes  int64
+	Bytes  int64  // size of the file
 	Header Header // the zero value if the segment's header is unreadable
 	Odd    string // what is wrong with the file as a whole, such as "is empty"; "" if nothing
 	Content
@@ -65,15 +65,17 @@ func Read(logID, number uint64, data []byte) Segment {
 // still intact.
 func onlyHeaderRecycled(s Segment, h Header) bool {
 	hasDefect := slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind != Whole })
+	intact := s.Closed && !hasDefect
+	flushed := s.Last <= h.Flushed
 
-	return h.Segment > s.Number && s.Closed && !hasDefect && s.Last <= h.Flushed
+	return h.Segment > s.Number && intact && flushed
 }
 
 // Found summarizes a segment that recovery has read.
 type Found struct {
 	Number uint64
 	Last   uint64 // upper bound on the sequence numbers of the segment's batches
-	Bytes  int64
+	Bytes  int64  // size of the file
 }
 
 // Recovery is the result of reading a log. Call Begin, then Add for each segment in order, then End.
@@ -144,7 +146,8 @@ func addPieces(r Recovery, s Segment) Recovery {
 
 	for _, p := range s.Pieces {
 		// The batches from an unfinished one on were in flight together, and count as one.
-		if p.Kind == Begun && r.next > s.Proven && len(r.Pieces) > r.confirmed {
+		inTail := r.next > s.Proven && len(r.Pieces) > r.confirmed
+		if p.Kind == Begun && inTail {
 			continue
 		}
 		if p.Kind != Whole {
@@ -179,7 +182,8 @@ func checkEnd(r Recovery, s Segment) Recovery {
 	// durable. The other is a segment with no readable header and no batch, because a torn append cannot destroy the
 	// header.
 	hasBatch := slices.ContainsFunc(s.Pieces, func(p Piece) bool { return p.Kind == Whole })
-	if s.Closed || s.Header.LogID == 0 && !hasBatch {
+	unreadable := s.Header.LogID == 0 && !hasBatch
+	if s.Closed || unreadable {
 		return withDamage(r, "the end of segment %d is unreadable", s.Number)
 	}
 
@@ -200,11 +204,11 @@ func End(r Recovery, tables Tables) Recovery {
 	}
 
 	switch {
-	case r.closed:
+	case r.closed: // a footer is written only after the next segment exists
 		r = withDamage(r, "segment %d is missing", lastSegment+1)
-	case r.Note.Begun > max(r.Note.Void, lastSegment):
+	case r.Note.Begun > max(r.Note.Void, lastSegment): // the same for a process's first segment, which follows no footer
 		r = withDamage(r, "segment %d is missing", r.Note.Begun)
-	case tables.Last >= r.next:
+	case tables.Last >= r.next: // the database receives a batch only after the log has stored it
 		r = withDamage(r, "the WAL ends at batch %d, but the database has batch %d", r.next-1, tables.Last)
 	case tables.Lacked:
 		r = withDamage(r, "the database is older than the WAL, which refers to replicas that the database never had")

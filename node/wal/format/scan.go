@@ -56,7 +56,7 @@ func Classify(segment []byte, logID, number uint64, blocks int) Blocks {
 		h := decodeBlockHeader(block)
 		b.headers[i] = h
 
-		intact := h.magic == blockMagic && h.crc == crc32.Checksum(block[4:], castagnoli)
+		intact := h.magic == blockMagic && h.crc == crc32.Checksum(block[crcSize:], castagnoli)
 		ours := belongsTo(h, logID, number)
 		switch {
 		case intact && ours:
@@ -84,7 +84,7 @@ type Content struct {
 // Scan splits a segment into pieces, up to its footer. b is the result of Classify.
 func Scan(segment []byte, b Blocks) Content {
 	var c Content
-	for at := 1; at < len(b.states); {
+	for at := 1; at < len(b.states); { // block 0 is the header
 		h := b.headers[at]
 
 		if n := intactBatchAt(b, at); n > 0 {
@@ -94,7 +94,7 @@ func Scan(segment []byte, b Blocks) Content {
 			continue
 		}
 
-		if b.states[at] == written && h.sequence == 0 {
+		if b.states[at] == written && h.sequence == 0 { // the footer
 			c.Closed = true
 			break
 		}
@@ -110,26 +110,34 @@ func Scan(segment []byte, b Blocks) Content {
 			c.Proven = max(c.Proven, provenBy(h))
 		}
 	}
-	if c.Closed {
+	if c.Closed { // a footer is written only after all batches are durable
 		c.Proven = c.Last
 	}
 
-	// Batches are acknowledged in order, so those after an unfinished one never were (rule R101). A Bad block may be
-	// torn, so it ends the log too (rule R102).
-	next, unfinished := c.Proven+1, false
-	for i, p := range c.Pieces {
+	discardTornTail(c.Pieces, c.Proven)
+
+	return c
+}
+
+// discardTornTail turns the intact batches that follow an unfinished one into Begun pieces. Batches are acknowledged in
+// order, so these never were (rule R101). A Bad block may be torn, so it ends the log too (rule R102).
+//
+// The batches up to proven were durable. A defect among them is therefore corruption, and does not end the log.
+func discardTornTail(pieces []Piece, proven uint64) {
+	next := proven + 1  // the first batch that is neither proven nor found yet
+	unfinished := false // there is a defect since the last batch that was kept
+
+	for i, p := range pieces {
 		switch {
 		case p.Kind == Cut, p.Kind == Bad:
 			unfinished = true
 		case p.Sequence > next && unfinished:
-			c.Pieces[i] = Piece{Kind: Begun, Block: p.Block}
+			pieces[i] = Piece{Kind: Begun, Block: p.Block}
 		case p.Kind == Whole:
 			next = max(next, p.Sequence+1)
 			unfinished = false
 		}
 	}
-
-	return c
 }
 
 // intactBatchAt returns the number of blocks of the batch that starts at a block, or 0 if no intact batch starts there.
@@ -174,12 +182,15 @@ func joinPayloads(blocks []byte, size int) []byte {
 // where the log may have written something: at index at itself, within a partly written batch, or before a block of a
 // later batch.
 func defectsAt(b Blocks, at int) (pieces []Piece, next int) {
-	var begun, bad, sawUnknown bool
-	end := at + 1 // end of the range of blocks that must have been written
+	begun := false      // a block of the batch that starts here is intact
+	bad := false        // a block that the log has, or may have, written is unreadable
+	sawUnknown := false // some block so far is unknown; it becomes bad if an intact one follows
+	end := at + 1       // end of the range of blocks that must have been written
 
 	for next = at; next < len(b.states); next++ {
 		h := b.headers[next]
-		if b.states[next] == written && next-int(h.index) != at { // the block belongs to another batch
+		batchStart := next - int(h.index)
+		if b.states[next] == written && batchStart != at { // the block belongs to another batch
 			break
 		}
 
@@ -213,80 +224,4 @@ func defectsAt(b Blocks, at int) (pieces []Piece, next int) {
 	}
 
 	return pieces, next
-}
-
-// The functions below let a reader follow a log that is being written. A window is any part of a segment that starts at
-// a block boundary. logID and number identify the segment.
-
-// Next describes what a window starts with.
-type Next struct {
-	Sequence uint64
-	Batch    []byte
-	Blocks   int  // size of the batch in blocks; 0 if the window does not start with an intact batch
-	Want     int  // number of blocks that First needs to see; if the window has fewer, retry with a longer one
-	Closed   bool // the window starts with the footer, so the log continues in the next segment
-}
-
-// First decodes the batch at the start of a window.
-func First(window []byte, logID, number uint64) Next {
-	if len(window) < BlockSize {
-		return Next{Want: 1}
-	}
-
-	first := decodeBlockHeader(window)
-	if !belongsTo(first, logID, number) || first.index != 0 ||
-		first.crc != crc32.Checksum(window[4:BlockSize], castagnoli) {
-		return Next{Want: 1}
-	}
-
-	next := Next{Want: BlocksOf(int(first.size)), Closed: first.sequence == 0}
-	if next.Closed || len(window) < next.Want*BlockSize {
-		return next
-	}
-
-	for i := 1; i < next.Want; i++ {
-		block := window[i*BlockSize : (i+1)*BlockSize]
-		h := decodeBlockHeader(block)
-		if !belongsTo(h, logID, number) || !continues(h, first, i) || h.crc != crc32.Checksum(block[4:], castagnoli) {
-			return next
-		}
-	}
-
-	next.Sequence = first.sequence
-	next.Batch = joinPayloads(window, int(first.size))
-	next.Blocks = next.Want
-
-	return next
-}
-
-// SequenceOf returns the sequence number of the batch that a block belongs to. It is 0 if the block is corrupt, is from
-// another segment, or is a header or footer.
-func SequenceOf(block []byte, logID, number uint64) uint64 {
-	if len(block) < BlockSize {
-		return 0
-	}
-
-	h := decodeBlockHeader(block)
-	if !belongsTo(h, logID, number) || h.crc != crc32.Checksum(block[4:BlockSize], castagnoli) {
-		return 0
-	}
-
-	return h.sequence
-}
-
-// LastSequence returns the highest sequence number in any intact block of a window, even if the block's batch is
-// incomplete. It is 0 if there is none. The blocks prove that all batches up to proven were durable.
-func LastSequence(window []byte, logID, number uint64) (last, proven uint64) {
-	for ; len(window) >= BlockSize; window = window[BlockSize:] {
-		h := decodeBlockHeader(window)
-		if belongsTo(h, logID, number) && h.crc == crc32.Checksum(window[4:BlockSize], castagnoli) {
-			last = max(last, h.sequence)
-			proven = max(proven, provenBy(h))
-			if h.sequence == 0 { // the footer
-				proven = last
-			}
-		}
-	}
-
-	return last, proven
 }
