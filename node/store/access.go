@@ -16,9 +16,9 @@ func CheckAccess(dir string) error {
 	for _, name := range append([]string{"."}, names...) {
 		var mode uint32 = unix.R_OK
 		switch {
-		case name == "." || name == wal.DirName || name == "LOCK":
+		case name == "." || name == wal.DirName || name == "LOCK": // in the first two, a node creates files
 			mode |= unix.W_OK
-		case !isStoreFile(name):
+		case !isStoreFile(name): // it may belong to anyone
 			continue
 		}
 

@@ -46,104 +46,47 @@ func ReadBatch(b []byte, wanted []bool) ([]Logged, error) {
 			}
 
 			pending = nil
-			if s >= 0 && (wanted == nil || s < len(wanted) && wanted[s]) {
+			if s != noShard && isWanted(wanted, s) {
 				part := decodePartHeader(r.key, sequence)
 				parts = append(parts, part)
 				pending = part.Entries
 			}
-		case tagPut, tagDelete, tagFamilyPut, tagFamilyDelete, tagFamilyMerge, tagFamilyRange:
+
+		case tagFamilyPut, tagFamilyDelete:
+			if len(pending) == 0 {
+				continue
+			}
+			id, isEntry := shard.KeyID(r.key)
+			if !isEntry {
+				id, isEntry = shard.ReservationKeyID(r.key)
+			}
+			if !isEntry {
+				continue
+			}
+
+			entry := &pending[0] // shares its memory with parts
+			pending = pending[1:]
+			entry.ID = id
+			if r.tag == tagFamilyPut {
+				user, err := DecodeValue(r.value)
+				if err != nil {
+					return nil, err
+				}
+				setUser(entry, &user)
+				entry.Epoch = user.Epoch
+			}
+
+		case tagPut, tagDelete, tagFamilyMerge, tagFamilyRange: // never an entry's record
+
 		default:
 			return nil, fmt.Errorf("%w: unexpected record tag 0x%02x", ErrBatch, r.tag)
 		}
-
-		if len(pending) == 0 || r.tag != tagFamilyPut && r.tag != tagFamilyDelete {
-			continue
-		}
-		id, isRecord := shard.KeyID(r.key)
-		if !isRecord {
-			id, isRecord = shard.ReservationKeyID(r.key)
-		}
-		if !isRecord {
-			continue
-		}
-
-		entry := &pending[0]
-		pending = pending[1:]
-		entry.ID = id
-		if r.tag == tagFamilyDelete {
-			continue
-		}
-
-		user, err := DecodeValue(r.value)
-		if err != nil {
-			return nil, err
-		}
-		setUser(entry, &user)
-		entry.Epoch = user.Epoch
 	}
 
 	return parts, nil
 }
 
-// checkPartHeader validates the version and size of a LogData record. It returns the part's shard, or -1 if the record
-// is the head of the whole batch.
-func checkPartHeader(header []byte) (int, error) {
-	switch {
-	case len(header) > 0 && header[0] == batchHeadMagic:
-		return -1, nil
-	case len(header) > 0 && (header[0] < partHeaderVersion || header[0] > replacedHeaderVersion):
-		return 0, fmt.Errorf("%w: a shard's header in the batch has version %d, expected version %d to %d",
-			ErrBatch, header[0], partHeaderVersion, replacedHeaderVersion)
-	case len(header) < partHeaderSize:
-		return 0, fmt.Errorf("%w: a shard's header in the batch is truncated to %d bytes", ErrBatch, len(header))
-	}
-
-	count := int(binary.BigEndian.Uint32(header[29:]))
-	size := partHeaderSize + headerEntrySize(header[0])*count
-	for i := 0; header[0] == replacedHeaderVersion && i < count && size <= len(header); i++ {
-		length, n := binary.Uvarint(header[size:])
-		if n <= 0 || length > uint64(len(header)) {
-			return 0, fmt.Errorf("%w: a shard's header in the batch has malformed old values", ErrBatch)
-		}
-		size += n + int(length)
-	}
-	if len(header) != size {
-		return 0, fmt.Errorf("%w: a shard's header in the batch has %d bytes, the wrong size for its %d entries",
-			ErrBatch, len(header), count)
-	}
-
-	return int(binary.BigEndian.Uint32(header[1:])), nil
-}
-
-// decodePartHeader decodes a header that passed checkPartHeader. The returned entries have no user yet; ReadBatch fills
-// that in.
-func decodePartHeader(header []byte, sequence uint64) Logged {
-	epoch := binary.BigEndian.Uint64(header[5:])
-	firstLSN := binary.BigEndian.Uint64(header[13:])
-	part := Logged{
-		Shard:    int(binary.BigEndian.Uint32(header[1:])),
-		Sequence: sequence,
-		Stamp:    int64(binary.BigEndian.Uint64(header[21:])),
-		Entries:  make([]shard.Entry, binary.BigEndian.Uint32(header[29:])),
-	}
-
-	replaced := header[partHeaderSize+headerEntrySize(header[0])*len(part.Entries):]
-	for i := range part.Entries {
-		b := header[partHeaderSize+headerEntrySize(header[0])*i:]
-		part.Entries[i] = shard.Entry{
-			Request: shard.RequestID(b[:16]),
-			Result:  b[16],
-			Wall:    int64(binary.BigEndian.Uint64(b[17:])),
-			Epoch:   epoch,
-			LSN:     firstLSN + uint64(i),
-		}
-		if header[0] >= indexedHeaderVersion {
-			part.Entries[i].Before = readBefore(b[partEntrySize:])
-		}
-		if length, n := binary.Uvarint(replaced); n > 0 {
-			part.Entries[i].Replaced, replaced = string(replaced[n:][:length]), replaced[n:][length:]
-		}
-	}
-
-	return part
+// isWanted interprets ReadBatch's parameter wanted for shard s.
+func isWanted(wanted []bool, s int) bool {
+	return wanted == nil || (s < len(wanted) && wanted[s])
 }

@@ -46,7 +46,8 @@ func linkFiles(from, to, suffix string, refused unlinkable) error {
 	for _, entry := range entries {
 		name := entry.Name()
 		isOwn := databaseFile.MatchString(name) || name == extractNote
-		if !isOwn || !entry.Type().IsRegular() || !strings.HasSuffix(name, suffix) || refused[name] != nil {
+		wanted := isOwn && entry.Type().IsRegular() && strings.HasSuffix(name, suffix)
+		if !wanted || refused[name] != nil {
 			continue
 		}
 
@@ -54,9 +55,13 @@ func linkFiles(from, to, suffix string, refused unlinkable) error {
 		if err := os.Link(path, filepath.Join(to, name)); err == nil || errors.Is(err, fs.ErrExist) {
 			continue
 		}
-		if f, err := os.Open(path); err == nil {
+
+		f, err := os.Open(path)
+		switch {
+		case err == nil:
 			refused[name] = f
-		} else if !errors.Is(err, fs.ErrNotExist) { // RocksDB may have just removed it
+		case errors.Is(err, fs.ErrNotExist): // RocksDB has just removed it
+		default:
 			errs = append(errs, err)
 		}
 	}
@@ -88,9 +93,11 @@ func copyFiles(files unlinkable, dir string, progress chan<- struct{}) error {
 			return err
 		}
 
-		for n := int64(copyStep); n == copyStep && err == nil; {
+		for atEnd := false; !atEnd && err == nil; {
+			var n int64
 			n, err = io.Copy(target, io.LimitReader(source, copyStep))
 			err = errors.Join(err, target.Sync())
+			atEnd = n < copyStep
 			if progress != nil {
 				progress <- struct{}{}
 			}
@@ -101,4 +108,22 @@ func copyFiles(files unlinkable, dir string, progress chan<- struct{}) error {
 	}
 
 	return nil
+}
+
+// linkedCopyPrefix starts the name of each directory that LinkedCopy creates.
+const linkedCopyPrefix = "look-"
+
+// LinkedCopy creates a copy of a data directory's database in a new subdirectory, with cloneFiles, and returns its
+// path. Opening and writing to the copy does not change the original. The path may be set even if there is an error.
+func LinkedCopy(dir string) (string, error) {
+	if _, err := CheckFormat(dir); err != nil {
+		return "", err
+	}
+
+	linked, err := os.MkdirTemp(dir, linkedCopyPrefix)
+	if err != nil {
+		return "", err
+	}
+
+	return linked, cloneFiles(dir, linked)
 }

@@ -11,6 +11,7 @@
 //
 //	'u' + bucket + tag + id  the user: epoch, LSN, name, email, group, and any times and attributes, as a msgpack array
 //	"mc" + bucket            user count and last LSN of the bucket; the highest LSN is the shard's position
+//	"md"                     number of reservations
 //	"mh" + epoch             LSN of the epoch's first write
 //	"mw"                     request ids received with a snapshot
 //	"ma"                     sequence number of the last WAL batch applied to this column family
@@ -25,7 +26,8 @@
 //
 // The column family "raft" has the view service's log, hard state and snapshot, and the key "applied", its equivalent
 // of "ma". The default column family has the local keys, which are not replicated: "facts" (Identity), "start" (recent
-// starts), "log" (format.Note), "grace", "retention", "marks", "dropped" and "purge" (PurgeRecord).
+// starts), "log" (format.Note), "grace", "retention", "founding", "addresses", "marks", "doubtful", "dropped" and
+// "purge" (PurgeRecord).
 //
 // # Values
 //

@@ -10,8 +10,9 @@ import (
 // doubtsKey is the local key that lists, in JSON, the shards whose replicas are doubtful (rule R102).
 const doubtsKey = "doubtful"
 
-// RecordDoubts returns the shards that are doubtful by a WAL's verdict, or still by an earlier one. It must be called
-// before BeginLog, which makes the evidence obsolete.
+// RecordDoubts durably marks all shards as doubtful if the WAL's verdict says so. It returns the shards that are now
+// doubtful, including those from an earlier start. It must be called before BeginLog, which makes the evidence
+// obsolete.
 func RecordDoubts(db DB, verdict walcheck.Verdict) (shards []int, err error) {
 	if verdict.Doubtful {
 		shards = Shards(db)

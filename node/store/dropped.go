@@ -17,6 +17,9 @@ import (
 
 // droppedPrefix starts the name of an extract that keeps a copy which has left the cluster (shard.SetAside). It differs
 // from asidePrefix, because every release takes a directory with that prefix for a whole store.
+//
+// The time, the copy's kind and its shard follow, as in "dropped-20260102T150405.000Z-leftover-shard-07". The name is
+// the only record of these, so they survive any damage to the files.
 const droppedPrefix = "dropped-"
 
 // asideTags has the part of a dropped copy's name that records its kind. It is never modified.
@@ -34,17 +37,19 @@ func IsDroppedCopyOf(name string, s int) bool {
 // SetCopyAside makes a lasting extract of shard s, and returns its path. The shard must have been flushed.
 func SetCopyAside(db DB, s int, kind replica.AsideKind) (string, error) {
 	temp, err := Extract(db, s, nil)
-	defer os.RemoveAll(temp)
+	defer os.RemoveAll(temp) // finds nothing after the rename
 	if err != nil {
 		return "", err
 	}
 
+	// The caller erases the original next, so the copy must be durable before it gets its lasting name.
 	names, err := ListDir(temp)
-	for _, name := range append(names, ".") {
-		if !strings.HasSuffix(name, tableSuffix) { // those are synced already
-			err = errors.Join(err, durable.SyncDir(filepath.Join(temp, name)))
+	for _, name := range names {
+		if !strings.HasSuffix(name, tableSuffix) { // table files are synced already
+			err = errors.Join(err, durable.SyncDir(filepath.Join(temp, name))) // works for a file too
 		}
 	}
+	err = errors.Join(err, durable.SyncDir(temp))
 
 	stamp := time.Now().UTC().Format(asideTimeFormat)
 	path := filepath.Join(db.dir, droppedPrefix+stamp+asideTags[kind]+familyName(s))
@@ -66,7 +71,7 @@ type AsideCopy struct {
 }
 
 // describeCopies returns the dropped copies among a data directory's entries, in the order in which they yield:
-// leftovers first, and otherwise oldest first.
+// leftovers first, and otherwise oldest first. names must be sorted, which orders the copies by time.
 func describeCopies(dir string, names []string) []AsideCopy {
 	var leftovers, others []AsideCopy
 
@@ -75,10 +80,15 @@ func describeCopies(dir string, names []string) []AsideCopy {
 			continue
 		}
 
-		c := AsideCopy{Path: filepath.Join(dir, name), Leftover: strings.Contains(name, asideTags[replica.Leftover]),
-			LostWrites: strings.Contains(name, asideTags[replica.Proof])}
-		c.Shard, _ = strconv.Atoi(name[strings.LastIndex(name, "-")+1:]) // it is only reported
-		files, _ := os.ReadDir(c.Path)                                   // what cannot be listed is not counted
+		c := AsideCopy{
+			Path:       filepath.Join(dir, name),
+			Leftover:   strings.Contains(name, asideTags[replica.Leftover]),
+			LostWrites: strings.Contains(name, asideTags[replica.Proof]),
+		}
+		number := name[strings.LastIndex(name, "-")+1:]
+		c.Shard, _ = strconv.Atoi(number) // it is only reported
+
+		files, _ := os.ReadDir(c.Path) // what cannot be listed is not counted
 		for _, file := range files {
 			if info, err := file.Info(); err == nil {
 				c.Bytes += info.Size()
@@ -110,12 +120,15 @@ func PruneAsideCopies(dir string, ages shard.Ages, keepFor, shortfall int64) (ke
 		stake := shard.Stake{Dropped: true, Proof: c.LostWrites, Expired: left <= 0, NoRoom: shortfall > 0}
 		if shard.FateOf(stake) != shard.Erase {
 			kept = append(kept, c)
-		} else if removeErr := os.RemoveAll(c.Path); removeErr != nil {
-			err = errors.Join(err, removeErr)
-		} else {
-			removed = append(removed, c.Path)
-			shortfall -= c.Bytes
+			continue
 		}
+
+		if removeErr := os.RemoveAll(c.Path); removeErr != nil {
+			err = errors.Join(err, removeErr) // go on, because the next copy may free the space instead
+			continue
+		}
+		removed = append(removed, c.Path)
+		shortfall -= c.Bytes
 	}
 
 	return kept, removed, err
@@ -143,13 +156,15 @@ func OpenAsideCopy(dir string) (s Stopped, err error) {
 		return s, fmt.Errorf("expected a directory named %s… in a node's data directory: %w", droppedPrefix, err)
 	}
 
+	// Salvaging removes files, so it works on a clone.
 	s.isCopy = true
 	s.Path, err = os.MkdirTemp(dir, extractPrefix)
 	if err == nil {
 		err = cloneFiles(dir, s.Path)
 	}
 	if err == nil {
-		s.DB, err = SalvageExtract(newDB(Options{}, nil, nil, nil, nil), s.Path)
+		onlyOptions := newDB(Options{}, nil, nil, nil, nil) // there is no open store whose options the copy could use
+		s.DB, err = SalvageExtract(onlyOptions, s.Path)
 	}
 
 	return s, err

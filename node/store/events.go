@@ -6,15 +6,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
-	"runtime"
-	"slices"
 
-	"github.com/linxGnu/grocksdb"
 	"github.com/vmihailenco/msgpack/v5"
 
 	"tandem/shard"
-	"tandem/shard/space"
 )
 
 // A replica's event log is a series of records in its column family. Each record has consecutive entries of one epoch,
@@ -42,10 +37,13 @@ const (
 	eventFields  = 6
 )
 
+// lsnKeySize is the size of a result of lsnKey.
+const lsnKeySize = 1 + 8
+
 // lsnKey returns the key that consists of a prefix and an LSN. The compiler inlines it, so the key can stay on the
 // caller's stack.
 func lsnKey(prefix byte, lsn uint64) []byte {
-	key := [1 + 8]byte{prefix}
+	key := [lsnKeySize]byte{prefix}
 	binary.BigEndian.PutUint64(key[1:], lsn)
 
 	return key[:]
@@ -70,9 +68,16 @@ func WithEvents(p Part, c Copy, entries []shard.Entry) Part {
 			}
 
 			user := shard.RecordOf(e)
-			err = errors.Join(err, enc.EncodeArrayLen(eventFields+extensionFields(&user)),
-				enc.EncodeUint(uint64(e.Result)), enc.EncodeInt(e.Wall), enc.EncodeString(e.ID), enc.EncodeString(e.Name),
-				enc.EncodeString(e.Email), enc.EncodeInt(e.Group), encodeExtension(enc, &user))
+			err = errors.Join(err,
+				enc.EncodeArrayLen(eventFields+extensionFields(&user)),
+				enc.EncodeUint(uint64(e.Result)),
+				enc.EncodeInt(e.Wall),
+				enc.EncodeString(e.ID),
+				enc.EncodeString(e.Name),
+				enc.EncodeString(e.Email),
+				enc.EncodeInt(e.Group),
+				encodeExtension(enc, &user),
+			)
 		}
 		if err != nil {
 			panic("store: encoding events: " + err.Error())
@@ -90,7 +95,8 @@ func recordLength(entries []shard.Entry) int {
 	size := 0
 	for i := range entries {
 		e := &entries[i]
-		if size >= maxEventRecordBytes || e.Epoch != entries[0].Epoch || e.LSN != entries[0].LSN+uint64(i) {
+		continues := e.Epoch == entries[0].Epoch && e.LSN == entries[0].LSN+uint64(i)
+		if size >= maxEventRecordBytes || !continues {
 			return i
 		}
 		size += entryOverhead + len(e.ID) + shard.EntryText(e)
@@ -110,11 +116,12 @@ func decodeEvents(key, value []byte) ([]shard.Entry, error) {
 	}
 	err = cmp.Or(fieldsErr, epochErr, err)
 
-	entries := make([]shard.Entry, 0, min(max(n, 0), maxEventRecordBytes/eventFields))
+	const maxEvents = maxEventRecordBytes / eventFields // limits what a corrupt length can allocate
+	entries := make([]shard.Entry, 0, min(max(n, 0), maxEvents))
 	for err == nil && len(entries) < n {
 		e := shard.Entry{Epoch: epoch}
 		var user shard.Record
-		var errs [7]error
+		var errs [1 + eventFields]error
 		fields, errs[0] = dec.DecodeArrayLen()
 		e.Result, errs[1] = dec.DecodeUint8()
 		e.Wall, errs[2] = dec.DecodeInt64()
@@ -131,13 +138,18 @@ func decodeEvents(key, value []byte) ([]shard.Entry, error) {
 		return nil, fmt.Errorf("%w: decoding the record with key %x: %w", ErrEvents, key, err)
 	}
 
+	// The key has the last LSN, and the others count back from it.
+	var last uint64
+	if len(key) == lsnKeySize {
+		last = binary.BigEndian.Uint64(key[1:])
+	}
 	count := uint64(len(entries))
-	if len(key) != 1+8 || count == 0 || count > binary.BigEndian.Uint64(key[1:]) {
+	if count == 0 || count > last {
 		return nil, fmt.Errorf("%w: the record with key %x has %d events, which is invalid for the LSN in that key",
 			ErrEvents, key, count)
 	}
 
-	first := binary.BigEndian.Uint64(key[1:]) - count + 1
+	first := last - count + 1
 	for i := range entries {
 		entries[i].LSN = first + uint64(i)
 	}
@@ -189,130 +201,4 @@ func CheckEventLog(scan Scan, last uint64) (exists, current bool, err error) {
 	newest, err := GetFrom(scan, lsnKey(eventPrefix, last))
 
 	return true, newest != nil, err
-}
-
-// DiscardEventsPart serializes the deletion of the whole event log of shard s, for Commit.
-func DiscardEventsPart(s int, family uint32) Part {
-	p := Part{Shard: s, AtOnce: true}
-	addRecord(&p, tagFamilyRange, family, []byte{eventPrefix - 1}, lsnKey(eventPrefix, math.MaxUint64))
-
-	return p
-}
-
-// EventFront describes the oldest part of an event log.
-type EventFront struct {
-	Expired uint64 // the last LSN of the expired records at the start of the log; 0 if there are none
-	First   uint64 // LSN of the first event after the expired records; 0 if there is none
-	Time    int64  // the time of that event, in ms since 1970
-}
-
-// FindExpired finds the expired records at the start of the event log of shard s. A record is expired if all its events
-// are. It reads the records in order and stops at the first that is not expired.
-//
-// It uses a plain iterator, which may silently skip records (see Scan). That only postpones their deletion.
-func FindExpired(db DB, s int, expiry shard.Expiry) (EventFront, error) {
-	it, release := plainIterator(db, s)
-	if it == nil {
-		return EventFront{}, nil
-	}
-	defer release()
-
-	var front EventFront
-	for it.Seek([]byte{eventPrefix}); it.Valid() && it.Key().Data()[0] == eventPrefix; it.Next() {
-		entries, err := decodeEvents(it.Key().Data(), it.Value().Data())
-		if err != nil {
-			return front, err
-		}
-
-		if slices.ContainsFunc(entries, func(e shard.Entry) bool { return !shard.IsExpired(expiry, &e) }) {
-			front.First, front.Time = entries[0].LSN, entries[0].Wall
-			return front, nil
-		}
-		front.Expired = entries[len(entries)-1].LSN
-	}
-	if err := it.Err(); err != nil {
-		return front, fmt.Errorf("%w: reading the event log of shard %d: %w", ErrStore, s, err)
-	}
-
-	return front, nil
-}
-
-// NewestEventTime returns the time of the last event of shard s, in ms since 1970, or 0 if none can be read.
-func NewestEventTime(db DB, s int) int64 {
-	it, release := plainIterator(db, s)
-	if it == nil {
-		return 0
-	}
-	defer release()
-
-	it.SeekForPrev(lsnKey(eventPrefix, math.MaxUint64))
-	if !it.Valid() || it.Key().Data()[0] != eventPrefix {
-		return 0
-	}
-	entries, err := decodeEvents(it.Key().Data(), it.Value().Data())
-	if err != nil {
-		return 0
-	}
-
-	return entries[len(entries)-1].Wall
-}
-
-// plainIterator returns an iterator over shard s that bypasses the cache, or nil if the node does not have the shard.
-func plainIterator(db DB, s int) (it *grocksdb.Iterator, release func()) {
-	f := db.families[s].Load()
-	if f == nil {
-		return nil, nil
-	}
-
-	options := grocksdb.NewDefaultReadOptions()
-	options.SetTotalOrderSeek(true)
-	options.SetFillCache(false)
-	it = db.rocks.NewIteratorCF(options, f.handle)
-
-	return it, func() {
-		it.Close()
-		options.Destroy()
-		runtime.KeepAlive(f)
-	}
-}
-
-// TrimEvents deletes the records of shard s that end at or before an LSN. It bypasses the WAL, so it delays no write
-// and works while the disk is full, but may have to be repeated after a crash.
-func TrimEvents(db DB, s int, last uint64) error {
-	f := db.families[s].Load()
-	if f == nil {
-		return nil
-	}
-	defer runtime.KeepAlive(f)
-
-	batch := grocksdb.NewWriteBatch()
-	defer batch.Destroy()
-	batch.DeleteRangeCF(f.handle, []byte{eventPrefix - 1}, lsnKey(eventPrefix, last+1))
-
-	if err := db.rocks.Write(db.write, batch); err != nil {
-		return fmt.Errorf("%w: trimming the event log of shard %d: %w", ErrStore, s, err)
-	}
-
-	return nil
-}
-
-// EventSpaceOf estimates how many bytes of the table files of shard s are events. first is the LSN of the oldest
-// retained event. It reads only the files' indexes, and is exact to about a block per file.
-func EventSpaceOf(db DB, s int, first uint64) (space.EventSizes, error) {
-	f := db.families[s].Load()
-	if f == nil {
-		return space.EventSizes{}, nil
-	}
-	defer runtime.KeepAlive(f)
-
-	sizes, err := db.rocks.GetApproximateSizesCF(f.handle, []grocksdb.Range{
-		{Start: lsnKey(eventPrefix, 0), Limit: lsnKey(eventPrefix, first)},
-		{Start: lsnKey(eventPrefix, first), Limit: lsnKey(eventPrefix, math.MaxUint64)},
-	})
-	if err != nil {
-		return space.EventSizes{}, fmt.Errorf("%w: measuring the event log of shard %d: %w", ErrStore, s, err)
-	}
-	files, _ := db.rocks.GetIntPropertyCF("rocksdb.live-sst-files-size", f.handle)
-
-	return space.EventSizes{Files: files, Trimmed: sizes[0], Live: sizes[1]}, nil
 }

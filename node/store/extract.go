@@ -42,39 +42,38 @@ func Extract(db DB, s int, progress chan<- struct{}) (dir string, err error) {
 	refused := unlinkable{}
 	defer closeAll(refused)
 
-	// Link before and after reading the manifest, because a compaction may replace files meanwhile.
-	before := linkFiles(db.dir, dir, tableSuffix, refused)
-	name, manifest, err := readManifest(db.dir)
+	// Link all table files, before and after reading the manifest, because a compaction may replace some meanwhile.
+	linkErr := linkFiles(db.dir, dir, tableSuffix, refused)
+	manifestName, manifest, err := readManifest(db.dir)
 	if err != nil {
 		return dir, err
 	}
-	linkErr := errors.Join(before, linkFiles(db.dir, dir, tableSuffix, refused))
+	linkErr = errors.Join(linkErr, linkFiles(db.dir, dir, tableSuffix, refused))
 
-	files := map[string][]byte{name: manifest, "CURRENT": []byte(name + "\n"), extractNote: []byte(f.name)}
-	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), text, 0o644); err != nil {
-			return dir, err
-		}
+	if err := writeExtractFiles(dir, f.name, manifestName, manifest); err != nil {
+		return dir, err
 	}
 
-	// Only that manifest says which of the files belong to the copy.
+	// Only that manifest says which of the files belong to the extract. Copy those that could not be linked.
 	tables, _, err := listTables(dir, db.uncached, []string{"default", f.name})
 	if err != nil {
 		return dir, errors.Join(err, linkErr)
 	}
-
-	needed := unlinkable{}
+	belongs := map[string]bool{}
+	toCopy := unlinkable{}
 	for _, table := range tables {
-		if name := filepath.Base(table.Name); refused[name] != nil {
-			needed[name] = refused[name]
+		name := filepath.Base(table.Name)
+		belongs[name] = true
+		if refused[name] != nil {
+			toCopy[name] = refused[name]
 		}
 	}
-	if err := copyFiles(needed, dir, progress); err != nil {
+	if err := copyFiles(toCopy, dir, progress); err != nil {
 		return dir, err
 	}
-	names, err := ListDir(dir)
 
-	// A file that cannot be read, as one that a command has written as root, matters only if this copy needs it.
+	// A file that cannot be read, such as one that a command has written as root, matters only if this shard needs it.
+	names, err := ListDir(dir)
 	isMissing := func(table grocksdb.LiveFileMetadata) bool {
 		return table.ColumnFamilyName == f.name && !slices.Contains(names, filepath.Base(table.Name))
 	}
@@ -82,14 +81,30 @@ func Extract(db DB, s int, progress chan<- struct{}) (dir string, err error) {
 		err = errors.Join(err, linkErr)
 	}
 
+	// Unlink the other shards' files, which would keep their space and their deleted users.
 	for _, name := range names {
-		isIt := func(table grocksdb.LiveFileMetadata) bool { return filepath.Base(table.Name) == name }
-		if strings.HasSuffix(name, tableSuffix) && !slices.ContainsFunc(tables, isIt) {
+		if strings.HasSuffix(name, tableSuffix) && !belongs[name] {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, name)))
 		}
 	}
 
 	return dir, err
+}
+
+// writeExtractFiles writes the files of an extract other than its tables. It does not sync them.
+func writeExtractFiles(dir, family, manifestName string, manifest []byte) error {
+	files := map[string][]byte{
+		manifestName: manifest,
+		"CURRENT":    []byte(manifestName + "\n"),
+		extractNote:  []byte(family),
+	}
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o644); err != nil {
+			return err
+		}
+	}
+
+	return nil
 }
 
 // openFamily opens one shard's column family in dir for reading, with the options of db. Its files may be unreadable;
@@ -105,11 +120,13 @@ func openFamily(db DB, dir, name string) (DB, error) {
 	if err != nil {
 		return DB{}, fmt.Errorf("%w: opening %s: %w", ErrStore, dir, err)
 	}
-	handles[0].Destroy()
+	handles[0].Destroy() // RocksDB insists on opening the default column family, but nothing reads it
 
-	db.dir, db.rocks = dir, rocks
+	db.dir = dir
+	db.rocks = rocks
 	db.raft = nil
-	db.families, db.staged = make([]atomic.Pointer[family], s+1), make([]atomic.Pointer[family], s+1)
+	db.families = make([]atomic.Pointer[family], s+1)
+	db.staged = make([]atomic.Pointer[family], s+1)
 	db.families[s].Store(&family{handle: handles[1], id: handles[1].ID(), name: name})
 
 	return db, nil

@@ -9,6 +9,13 @@ import (
 	"time"
 )
 
+// A staged copy is a shard's second column family, which receives a snapshot while the first still has the old data
+// (rule R57). It is the one that was created later, and so has the higher id. Dropping the first is a single edit of
+// RocksDB's manifest, and makes the staged copy the shard's only column family. That is the atomic swap: whenever a
+// shard has two column families, the later one is incomplete.
+//
+// ChangeFamily creates, drops and swaps in staged copies. They need StagingFormat.
+
 // droppedKey is the local key that stores the highest id of a dropped column family, in 4 bytes. It is written only
 // when the column family with the highest id is dropped.
 //
@@ -40,42 +47,59 @@ const (
 func ChangeFamily(db DB, s int, change FamilyChange) (released <-chan struct{}, err error) {
 	old, staged := db.families[s].Load(), db.staged[s].Load()
 
-	dropped, name := old, familyName(s)
+	// Drop first, because a new column family may need the same name.
+	var dropped *family
 	switch change {
-	case StageCopy:
-		dropped = nil
-		if old.name == name {
-			name += alternateSuffix
-		}
+	case RenewCopy, SwapCopy:
+		dropped = old
 	case UnstageCopy:
 		dropped = staged
 	}
+	if dropped != nil {
+		if dropped.id == highestID(db) { // the id must stay known if a crash follows; see droppedKey
+			if err := PutLocal(db, droppedKey, binary.BigEndian.AppendUint32(nil, dropped.id)); err != nil {
+				return nil, err
+			}
+		}
+		if err := dropFamily(db, dropped); err != nil {
+			return nil, err
+		}
+	}
 
-	if dropped != nil && dropped.id == highestID(db) {
-		err = PutLocal(db, droppedKey, binary.BigEndian.AppendUint32(nil, dropped.id))
-	}
-	if dropped != nil && err == nil {
-		err = dropFamily(db, dropped)
-	}
-	next := staged
-	if (change == RenewCopy || change == StageCopy) && err == nil {
-		next, err = createFamily(db, name)
-	}
-
-	switch {
-	case err != nil:
-	case change == StageCopy:
-		db.staged[s].Store(next)
-	case change == UnstageCopy && staged != nil:
+	switch change {
+	case RenewCopy:
+		empty, err := createFamily(db, familyName(s))
+		if err != nil {
+			return nil, err
+		}
+		db.families[s].Store(empty)
 		db.staged[s].Store(nil)
-		staged.handle.Destroy() // nothing reads through this handle
-	case change != UnstageCopy:
-		db.families[s].Store(next)
+		return release(old), nil
+
+	case StageCopy:
+		name := familyName(s)
+		if old.name == name {
+			name += alternateSuffix
+		}
+		empty, err := createFamily(db, name)
+		if err != nil {
+			return nil, err
+		}
+		db.staged[s].Store(empty)
+
+	case UnstageCopy:
+		if staged != nil {
+			db.staged[s].Store(nil)
+			staged.handle.Destroy() // nothing reads through this handle
+		}
+
+	case SwapCopy: // on disk, the drop was the swap
+		db.families[s].Store(staged)
 		db.staged[s].Store(nil)
-		released = release(old)
+		return release(old), nil
 	}
 
-	return released, err
+	return nil, nil
 }
 
 // dropFamily durably drops a column family, and deletes its files.
@@ -118,15 +142,17 @@ func release(f *family) <-chan struct{} {
 // must be called before Close.
 //
 // A finalizer does the release, so it needs a garbage collection, which an idle process runs only every two minutes.
-// AwaitRelease therefore forces a collection once the duration patience has passed, and again at growing intervals.
-func AwaitRelease(released <-chan struct{}, patience time.Duration) {
+// AwaitRelease therefore forces a collection after the given delay, and again at growing intervals.
+func AwaitRelease(released <-chan struct{}, delay time.Duration) {
+	const maxDelay = 10 * time.Second
+
 	for {
 		select {
 		case <-released:
 			return
-		case <-time.After(patience):
+		case <-time.After(delay):
 			runtime.GC()
-			patience = min(2*patience+time.Millisecond, 10*time.Second)
+			delay = min(2*delay+time.Millisecond, maxDelay) // grows from 0 too
 		}
 	}
 }
@@ -144,13 +170,6 @@ func highestDropped(db DB) (uint32, error) {
 
 	return binary.BigEndian.Uint32(value), nil
 }
-
-// A staged copy is a shard's second column family, which receives a snapshot while the first still has the old data
-// (rule R57). It is the one that was created later, and so has the higher id. Dropping the first is a single edit of
-// RocksDB's manifest, and makes the staged copy the shard's only column family. That is the atomic swap: whenever a
-// shard has two column families, the later one is incomplete.
-//
-// ChangeFamily creates, drops and swaps in staged copies. They need StagingFormat.
 
 // stagedID returns the column family id of the staged copy of shard s, or 0 if there is none.
 func stagedID(db DB, s int) uint32 {

@@ -119,7 +119,7 @@ func peekIdentity(dir string) (identity []byte, foreign bool, err error) {
 	read.SetIgnoreRangeDeletions(true) // see UnreadableShards
 
 	identity, err = db.GetBytes(read, []byte(identityKey))
-	isOurs := func(family string) bool { return family == raftFamily || strings.HasPrefix(family, "shard-") }
+	isOurs := func(family string) bool { return family == raftFamily || strings.HasPrefix(family, shardFamilyPrefix) }
 	if identity != nil || err != nil || slices.ContainsFunc(families, isOurs) {
 		return identity, false, err
 	}
@@ -137,7 +137,6 @@ func HasReplica(dir string, s int) (bool, error) {
 	defer options.Destroy()
 
 	families, err := grocksdb.ListColumnFamilies(options, dir)
-
 	name := familyName(s)
 
 	return slices.Contains(families, name) || slices.Contains(families, name+alternateSuffix), err
@@ -150,5 +149,8 @@ func HasStaged(dir string) bool {
 
 	families, _ := grocksdb.ListColumnFamilies(options, dir) // Open reports the error
 
-	return slices.ContainsFunc(families, func(name string) bool { return slices.Contains(families, name+alternateSuffix) })
+	// Either name alone may be that of a current copy. A shard has both only while it has a staged one.
+	hasBothNames := func(name string) bool { return slices.Contains(families, name+alternateSuffix) }
+
+	return slices.ContainsFunc(families, hasBothNames)
 }

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,14 +10,10 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/shard"
-	"tandem/shard/views"
 )
 
-// Local keys, which describe the store itself and are not replicated.
-const (
-	identityKey = "facts" // Identity, as JSON
-	startKey    = "start" // 8 bytes each: the start counter, then the nonces of recent starts, newest first
-)
+// identityKey is the local key that stores the Identity, as JSON.
+const identityKey = "facts"
 
 // ErrMember reports a store id that is not a UUID.
 var ErrMember = errors.New("invalid store id")
@@ -127,7 +122,9 @@ func decodeIdentity(dir string, value []byte) (Identity, error) {
 	}
 
 	slot, hasSlot := SlotOf(identity)
-	if hasSlot && identity.Format < ExtendedFormat || slot < 0 || slot >= shard.MaxNodes {
+	tooEarly := hasSlot && identity.Format < ExtendedFormat
+	outOfRange := slot < 0 || slot >= shard.MaxNodes
+	if tooEarly || outOfRange {
 		return identity, fmt.Errorf("%w: its identity is invalid: it may have a slot (node number) from 0 to %d in "+
 			"format %d and later, and none in format %d; found %s", ErrDataDir, shard.MaxNodes-1, ExtendedFormat, Format,
 			value)
@@ -192,42 +189,6 @@ func WriteIdentity(db DB, identity Identity) error {
 	}
 
 	return PutLocal(db, identityKey, value)
-}
-
-// RecordStart durably records that a process has started on the store. The record has the next start number and the
-// process's random nonce. It returns that start and the nonces of recent earlier starts, newest first.
-//
-// It must be called before the node sends anything. The nonces distinguish this process from any that ran, or still
-// run, on a copy of the directory (rule R23).
-func RecordStart(db DB, nonce uint64) (start views.Start, former []uint64, err error) {
-	value, err := GetLocal(db, startKey)
-	if err != nil {
-		return start, nil, err
-	}
-	if len(value)%8 != 0 {
-		return start, nil, fmt.Errorf("%w: its record of the node's recent starts is corrupt: it has %d bytes, "+
-			"expected a multiple of 8",
-			ErrDataDir, len(value))
-	}
-
-	var last uint64
-	if len(value) > 0 {
-		last = binary.BigEndian.Uint64(value)
-	}
-	start = views.Start{Number: last + 1, Nonce: nonce}
-
-	former = []uint64{}
-	for offset := 8; offset < len(value) && len(former) < views.FormerStarts; offset += 8 {
-		former = append(former, binary.BigEndian.Uint64(value[offset:]))
-	}
-
-	value = binary.BigEndian.AppendUint64(nil, start.Number)
-	value = binary.BigEndian.AppendUint64(value, nonce)
-	for _, earlier := range former {
-		value = binary.BigEndian.AppendUint64(value, earlier)
-	}
-
-	return start, former, PutLocal(db, startKey, value)
 }
 
 // MemberID returns the Raft member id of a store whose node has the number self.

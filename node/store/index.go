@@ -1,13 +1,9 @@
 package store
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
-
-	"github.com/cespare/xxhash/v2"
 
 	"tandem/shard"
 	"tandem/shard/index"
@@ -15,7 +11,12 @@ import (
 
 // An index record is a key without a value: the byte of the index's slot, a search.IndexValue, and the user's key
 // without its first byte. The records of one index value are therefore in the order in which users are listed. The
-// group index also has a user count for each group, whose key remains when the count reaches 0.
+// group index also has a user count for each group, whose key remains when the count reaches 0. For example, the user
+// with the key 'u' + K, in group 3, has these records:
+//
+//	'w' + its email's hash + K
+//	'y' + 0x06 + K              (0x06 is the varint of 3)
+//	'y' + 0x06                  with the group's count as its value
 //
 // Index records sort after the users, so that CompactUsers compacts them too. No key may start with the byte value just
 // below one of these prefixes: the range deletion of an index starts there, to avoid a RocksDB bug (see WipePart).
@@ -24,14 +25,9 @@ const (
 	groupPrefix = 'y' // followed by the group as a varint; a key that ends there holds the group's count
 )
 
-// slotPrefix returns the first byte of the records of the index in a slot.
+// slotPrefix returns the first byte of the records of the index in a slot. Every other byte value is left unused, for
+// the range deletions.
 func slotPrefix(i shard.Index) byte { return emailPrefix + 2*byte(i) }
-
-// MetaIndexes is the key of a shard's index.Built. The value is the progress of the email and group indexes, as
-// varints. If there are field indexes, each further slot follows with its progress and its name, which has a length
-// prefix. If any index is sparse, their index.Set ends the value, as an unsigned varint. The key is absent if the shard
-// never had an index.
-const MetaIndexes = "mi"
 
 // ErrIndex reports an index that disagrees with its shard's users. The users are intact, so the index can be rebuilt
 // from them.
@@ -54,6 +50,8 @@ func UserKeyOf(record, prefix []byte) []byte {
 
 // indexKey returns the key of the record that a change adds or removes, and the prefix that it shares with the other
 // records of its index value. user is the key of the change's user. Both results reuse the memory of buffer.
+//
+// It is the only function that builds such a key, so writing an index and checking it cannot disagree.
 func indexKey(buffer []byte, c *index.Change, user []byte) (key, prefix []byte) {
 	switch c.Index {
 	case shard.EmailIndex:
@@ -75,9 +73,11 @@ func WithIndexChanges(p Part, family uint32, changes []index.Change) Part {
 
 	for i := range changes {
 		c := &changes[i]
-		tag, delta := byte(tagFamilyPut), int64(1)
+		tag := byte(tagFamilyPut)
+		delta := int64(1) // the change of the group's count
 		if c.Remove {
-			tag, delta = tagFamilyDelete, -1
+			tag = tagFamilyDelete
+			delta = -1
 		}
 
 		if i == 0 || c.ID != changes[i-1].ID { // packing a UUID costs more than the rest of a record
@@ -94,27 +94,6 @@ func WithIndexChanges(p Part, family uint32, changes []index.Change) Part {
 	return p
 }
 
-// WithProgress extends p with a record that stores how far the shard's indexes are built.
-func WithProgress(p Part, family uint32, built *index.Built) Part {
-	var value []byte
-	for i := range index.Slots {
-		if i == shard.NumIndexes && built.Fields == (index.Fields{}) {
-			break
-		}
-
-		value = binary.AppendVarint(value, int64(built.Progress[i]))
-		if i >= shard.NumIndexes {
-			value = appendBytes(value, []byte(built.Fields[i]))
-		}
-	}
-	if built.Sparse != 0 {
-		value = binary.AppendUvarint(value, uint64(built.Sparse))
-	}
-	addRecord(&p, tagFamilyPut, family, []byte(MetaIndexes), value)
-
-	return p
-}
-
 // WithoutIndexes extends p with range deletions that remove all records of the given indexes.
 func WithoutIndexes(p Part, family uint32, indexes index.Set) Part {
 	for i := range index.Slots {
@@ -125,44 +104,6 @@ func WithoutIndexes(p Part, family uint32, indexes index.Set) Part {
 	}
 
 	return p
-}
-
-// DecodeProgress decodes the value of MetaIndexes, which is nil if the key is absent. If the value is malformed, all
-// indexes are reported as index.Stale.
-func DecodeProgress(value []byte) (built index.Built) {
-	for i := shard.Index(0); i < index.Slots && len(value) > 0; i++ {
-		buckets, n := binary.Varint(value)
-		value = value[max(n, 0):]
-
-		var nameLen uint64
-		if n > 0 && i >= shard.NumIndexes {
-			nameLen, n = binary.Uvarint(value)
-			value = value[max(n, 0):]
-		}
-
-		isValid := index.Stale <= buckets && buckets <= index.Complete
-		if n <= 0 || !isValid || nameLen > uint64(len(value)) {
-			return allStale()
-		}
-		built.Progress[i], built.Fields[i] = int16(buckets), string(value[:nameLen])
-		value = value[nameLen:]
-	}
-
-	sparse, n := binary.Uvarint(value) // 0 for an empty value
-	if n != len(value) || sparse >= 1<<index.Slots {
-		return allStale()
-	}
-	built.Sparse = index.Set(sparse)
-
-	return built
-}
-
-func allStale() (built index.Built) {
-	for i := range built.Progress {
-		built.Progress[i] = index.Stale
-	}
-
-	return built
 }
 
 // GroupCount returns the number of users that the group index has for a group. The scan must not be from OpenRawScan.
@@ -186,7 +127,8 @@ func GroupCount(scan Scan, group int64) (uint64, error) {
 	}
 
 	value := scan.live.Value().Data()
-	if len(value) != countSize || int64(binary.LittleEndian.Uint64(value)) < 0 {
+	valid := len(value) == countSize && int64(binary.LittleEndian.Uint64(value)) >= 0
+	if !valid {
 		return 0, fmt.Errorf("%w: the user count of group %d has the invalid value 0x%x", ErrIndex, group, value)
 	}
 
@@ -220,77 +162,4 @@ func ReadBuckets(scan Scan, counts *Buckets, first, end int) ([]shard.Record, er
 	}
 
 	return users, shard.CheckScan((*[256]uint64)(counts), (*[256]uint64)(&found), first, end)
-}
-
-// IndexCheck compares the indexes in a scan with its users, in constant memory. Pass the records that all users should
-// have (index.Derive) to Expect, and call ReadIndexes until the check is Done.
-type IndexCheck struct {
-	index.Built
-	Done bool
-
-	next []byte // key at which the read continues
-
-	// balance is, for each index, the sum of the hashes of the expected keys minus the sum for the keys found. It ends
-	// at 0 if the index is correct. To cover the groups' user counts too, the hash of a count's key is added once per
-	// expected user, and subtracted as many times as the stored count says.
-	balance [index.Slots]uint64
-}
-
-// NewIndexCheck begins a check of the indexes that a scan has.
-func NewIndexCheck(scan Scan) (IndexCheck, error) {
-	value, err := GetFrom(scan, []byte(MetaIndexes))
-	built := DecodeProgress(value)
-	unused := slices.Max(built.Progress[:]) <= 0
-
-	return IndexCheck{Built: built, Done: unused, next: []byte{emailPrefix}}, err
-}
-
-// Expect adds records that the indexes should have.
-func Expect(c *IndexCheck, records []index.Change) {
-	var buffer, userBuffer [maxKeySize]byte
-
-	for i := range records {
-		r := &records[i]
-		key, prefix := indexKey(buffer[:], r, shard.AppendKey(userBuffer[:0], r.Bucket, r.ID))
-		c.balance[r.Index] += xxhash.Sum64(key)
-		if r.Index == shard.GroupIndex {
-			c.balance[r.Index] += xxhash.Sum64(prefix)
-		}
-	}
-}
-
-// ReadIndexes reads up to maxKeys further keys of the indexes, and returns their size in bytes.
-func ReadIndexes(scan Scan, c *IndexCheck, maxKeys int) (size int, err error) {
-	w := NewWalk(scan, c.next)
-	for n := 0; Advance(&w); n++ {
-		if n == maxKeys {
-			c.next = bytes.Clone(w.Key)
-			return size, nil
-		}
-		size += len(w.Key)
-
-		slot := min(shard.Index(w.Key[0]-emailPrefix)/2, index.Slots-1)
-		switch hash := xxhash.Sum64(w.Key); {
-		case slot == shard.GroupIndex && len(w.Value) == countSize: // a count; only scan.live has it right (see GroupCount)
-			var count [countSize]byte
-			copy(count[:], scan.live.Value().Data())
-			c.balance[shard.GroupIndex] -= hash * binary.LittleEndian.Uint64(count[:])
-		default:
-			c.balance[slot] -= hash
-		}
-	}
-	c.Done = w.Err == nil
-
-	return size, w.Err
-}
-
-// WrongIndexes returns the indexes that a finished check has found to differ from the users.
-func WrongIndexes(c *IndexCheck) (wrong index.Set) {
-	for i := range index.Slots {
-		if c.Progress[i] > 0 && c.balance[i] != 0 {
-			wrong |= index.Bit(i)
-		}
-	}
-
-	return wrong
 }

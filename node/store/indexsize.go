@@ -66,7 +66,7 @@ func AddToSample(s *Sample, scan Scan) error {
 
 		group := strconv.FormatInt(user.Group, 10)
 		s.JSON += uint64(len(`{"id":"","name":"","email":"","group":}`) + len(id) + shard.RecordText(&user) + len(group))
-		s.Users = append(s.Users, SampleRecord{bytes.Clone(w.Key), bytes.Clone(w.Value)})
+		s.Users = append(s.Users, SampleRecord{Key: bytes.Clone(w.Key), Value: bytes.Clone(w.Value)})
 	}
 
 	return w.Err
@@ -120,15 +120,17 @@ func TableBytes(records []SampleRecord, filterEntries int, yield func()) uint64 
 	compressor, _ := flate.NewWriter(&file, flate.DefaultCompression)
 
 	for i, r := range records {
-		shared := 0
-		for i%restartInterval > 0 && shared < min(len(previous), len(r.Key)) && previous[shared] == r.Key[shared] {
-			shared++
+		shared := 0 // the length of the prefix that the key has in common with the previous one, and omits
+		if i%restartInterval > 0 {
+			for shared < min(len(previous), len(r.Key)) && previous[shared] == r.Key[shared] {
+				shared++
+			}
 		}
 		previous = r.Key
 
-		for _, n := range [...]int{shared, len(r.Key) - shared + len(trailer), len(r.Value)} {
-			block = binary.AppendUvarint(block, uint64(n))
-		}
+		block = binary.AppendUvarint(block, uint64(shared))
+		block = binary.AppendUvarint(block, uint64(len(r.Key)-shared+len(trailer)))
+		block = binary.AppendUvarint(block, uint64(len(r.Value)))
 		block = append(block, r.Key[shared:]...)
 		block = append(append(block, trailer...), r.Value...)
 
@@ -141,5 +143,7 @@ func TableBytes(records []SampleRecord, filterEntries int, yield func()) uint64 
 		}
 	}
 
-	return uint64(file.Len() + len(records)*filterEntries*filterBits/8)
+	filterBytes := len(records) * filterEntries * filterBits / 8
+
+	return uint64(file.Len() + filterBytes)
 }

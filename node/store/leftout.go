@@ -10,9 +10,13 @@ import (
 // leftOutName is the file that has the epoch of a recovery which has left the store out (rule R99).
 const leftOutName = "left-out.json"
 
-// Forked is recorded in place of an epoch if the store is out because a majority has continued from a stale copy
-// (rule R93). It is 2 because LeftOutIn returns 0 for a missing record, and 1 for a corrupt one.
-const Forked = 2
+// Values that take the place of a recovery's epoch. 0 means that the store is not left out.
+const (
+	unknownEpoch = 1 // the record is corrupt; never stored
+
+	// Forked means that the store is out because a majority has continued from a stale copy (rule R93).
+	Forked = 2
+)
 
 // MarkLeftOut durably records that the store in dir predates the recovery of the given epoch.
 func MarkLeftOut(dir string, epoch uint64) error {
@@ -26,7 +30,7 @@ func LeftOutIn(dir string) (epoch uint64, err error) {
 		return 0, nil
 	}
 	if Unseal(text, &epoch) != nil {
-		epoch = 1
+		epoch = unknownEpoch
 	}
 
 	return epoch, err

@@ -45,13 +45,17 @@ func LoadLeftover(path string) (Leftover, error) {
 // An error means that the metadata is unreadable. left is still usable then, with two caveats: Epoch and Last may
 // reflect only the newest user found, and the users have not been checked against the bucket counts.
 func ReadLeftover(db DB, s int, collect bool) (left Leftover, hasHistory bool, err error) {
-	var found Buckets
-	var failed [len(found)]bool
+	var found Buckets           // the readable users
+	var failed [len(found)]bool // a read error has ended the bucket
 	for bucket := range len(found) {
-		found[bucket], failed[bucket] = readRange(db, s, []byte{shard.UserPrefix, byte(bucket)}, collect, &left)
-		readRange(db, s, []byte{shard.ReservationPrefix, byte(bucket)}, collect, &left)
+		users := []byte{shard.UserPrefix, byte(bucket)}
+		found[bucket], failed[bucket] = readRange(db, s, users, collect, &left)
+
+		reservations := []byte{shard.ReservationPrefix, byte(bucket)}
+		readRange(db, s, reservations, collect, &left) // lost ones are rebuilt from the users, so they are not counted
 	}
 
+	// The metadata may know of later writes than any readable user, such as deletions.
 	scan := OpenScan(db, s)
 	defer CloseScan(scan)
 
@@ -60,15 +64,18 @@ func ReadLeftover(db DB, s int, collect bool) (left Leftover, hasHistory bool, e
 	for Advance(&w) && w.Key[0] == MetaPrefix {
 		AddMeta(&meta, w.Key, w.Value)
 	}
-	left.Found, left.Counted = Total(found), Total(meta.Counts)
+	left.Found = Total(found)
+	left.Counted = Total(meta.Counts)
 	left.Last = max(left.Last, meta.Last)
 	for _, first := range meta.History {
 		left.Epoch = max(left.Epoch, first.Epoch)
 	}
 
+	// Compare the users with the stored counts.
 	haveCounts := w.Err == nil
 	for bucket := range len(found) {
-		if failed[bucket] || haveCounts && found[bucket] < meta.Counts[bucket] {
+		tooFew := haveCounts && found[bucket] < meta.Counts[bucket]
+		if failed[bucket] || tooFew {
 			left.Unread++
 		}
 		if haveCounts && found[bucket] > meta.Counts[bucket] {
@@ -79,30 +86,33 @@ func ReadLeftover(db DB, s int, collect bool) (left Leftover, hasHistory bool, e
 	return left, len(meta.History) > 0, w.Err
 }
 
-// readRange adds to left the users or reservations whose keys start with the two bytes of prefix. Each range has its
-// own scan, because an iterator's error is permanent.
+// readRange adds to left the users or reservations whose keys start with prefix: the byte of their kind, and a bucket.
+// Each range has its own scan, because an iterator's error is permanent.
 func readRange(db DB, s int, prefix []byte, collect bool, left *Leftover) (found uint64, failed bool) {
 	scan := OpenScan(WithoutReadahead(db), s)
 	defer CloseScan(scan)
 
+	kind, bucket := prefix[0], prefix[1]
 	w := NewWalk(scan, prefix)
 	for Advance(&w) {
 		records := &left.Users
 		id, ok := shard.KeyID(w.Key)
-		if prefix[0] == shard.ReservationPrefix {
+		if kind == shard.ReservationPrefix {
 			records = &left.Reservations
 			id, ok = shard.ReservationKeyID(w.Key)
 		}
-		if !ok || w.Key[1] != prefix[1] {
+		if !ok || w.Key[1] != bucket {
 			break
 		}
 
 		r, err := DecodeValue(w.Value)
-		if err != nil {
+		if err != nil { // a lost user shows in its bucket's count
 			continue
 		}
 		found++
-		if r.Epoch > left.Epoch || r.Epoch == left.Epoch && r.LSN > left.Last {
+
+		laterInEpoch := r.Epoch == left.Epoch && r.LSN > left.Last
+		if r.Epoch > left.Epoch || laterInEpoch {
 			left.Epoch, left.Last = r.Epoch, r.LSN
 		}
 		if collect {

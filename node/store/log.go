@@ -56,7 +56,8 @@ func Commit(db DB, l wal.Log, parts ...Part) (wal.Log, error) {
 // wal.Append or wal.Submit before another one is encoded.
 func EncodeBatch(db DB, l wal.Log, parts []Part, buffer []byte) (wal.Log, []byte) {
 	l.Sequence++
-	l.Tally.Batches++
+	tally := &l.Tally
+	tally.Batches++
 
 	// Count each part towards its shard.
 	shards := make([]int, len(parts))
@@ -68,11 +69,11 @@ func EncodeBatch(db DB, l wal.Log, parts []Part, buffer []byte) (wal.Log, []byte
 
 		s := parts[i].Shard
 		shards[i] = s
-		if isFirstWrite := l.Tally.Totals[s] == 0; isFirstWrite && !slices.Contains(l.Tally.Held, s) {
-			l.Tally.Held = append(slices.Clip(l.Tally.Held), s) // a copy, because BeginLog's caller shares the array
+		if isFirstWrite := tally.Totals[s] == 0; isFirstWrite && !slices.Contains(tally.Held, s) {
+			tally.Held = append(slices.Clip(tally.Held), s) // a copy, because BeginLog's caller shares the array
 		}
 	}
-	head := walcheck.CountParts(l.Tally.Start, l.Tally.Batches, shards, l.Tally.Held, l.Tally.Totals)
+	head := walcheck.CountParts(tally.Start, tally.Batches, shards, tally.Held, tally.Totals)
 
 	// A batch is its head, the parts, and the batch's sequence number for each column family that they touch.
 	all := make([]Part, 0, len(parts)+2)
@@ -88,14 +89,17 @@ func EncodeBatch(db DB, l wal.Log, parts []Part, buffer []byte) (wal.Log, []byte
 
 // logNoteKey is the local key that stores a format.Note, the database's record of its WAL. Each field of the note
 // takes 8 bytes.
-const logNoteKey = "log"
+const (
+	logNoteKey  = "log"
+	logNoteSize = 4 * 8
+)
 
 // decodeLogNote decodes the value of logNoteKey, which is nil if the database never had a WAL.
 func decodeLogNote(value []byte) (format.Note, error) {
 	if value == nil {
 		return format.Note{}, nil
 	}
-	if len(value) != 32 {
+	if len(value) != logNoteSize {
 		return format.Note{}, fmt.Errorf("%w: its record of the WAL's position is corrupt: it has %d bytes, expected "+
 			"32", ErrDataDir, len(value))
 	}

@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,7 +13,11 @@ import (
 
 // maxManifestBytes returns the size at which RocksDB starts a new manifest. By default it would grow with every flush
 // to 1 GiB. Each new one lists all table files.
-func maxManifestBytes(shards int) int { return max(shards, 32) << 12 }
+func maxManifestBytes(shards int) int {
+	const bytesPerShard, minShards = 4 << 10, 32
+
+	return max(shards, minShards) * bytesPerShard
+}
 
 // RenewManifest makes RocksDB replace its manifest. That file keeps the first and last key of table files that are long
 // gone, and a key may have a deleted user's id or the value of an indexed field.
@@ -28,7 +31,8 @@ func RenewManifest(db DB) error {
 		return err
 	}
 
-	if err := flushDelete(db, bytes.Repeat([]byte{'z'}, maxManifestBytes(len(db.families)))); err != nil {
+	longKey := bytes.Repeat([]byte{'z'}, maxManifestBytes(len(db.families)))
+	if err := flushDelete(db, longKey); err != nil {
 		return fmt.Errorf("%w: filling the manifest: %w", ErrStore, err)
 	}
 
@@ -39,8 +43,11 @@ func RenewManifest(db DB) error {
 	db.rocks.CompactRangeOpt(grocksdb.Range{}, options)
 
 	after, err := os.ReadFile(pointer)
-	if err != nil || bytes.Equal(before, after) {
-		return cmp.Or(err, fmt.Errorf("%w: RocksDB has not replaced its manifest", ErrStore))
+	if err != nil {
+		return err
+	}
+	if bytes.Equal(before, after) {
+		return fmt.Errorf("%w: RocksDB has not replaced its manifest", ErrStore)
 	}
 
 	// RocksDB removes the old manifest too, but perhaps only after the compaction has returned.

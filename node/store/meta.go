@@ -59,8 +59,7 @@ func ReadBucket(value []byte) (users, lsn uint64, ok bool) {
 	return users, lsn, m > 0 && n+m == len(value)
 }
 
-// Meta is the position and the user counts of a replica, from its keys MetaBucket, MetaReserved and
-// MetaEpoch.
+// Meta is the position and the user counts of a replica, from its keys MetaBucket, MetaReserved and MetaEpoch.
 type Meta struct {
 	Last    uint64           // LSN of the shard's last write; 0 if it has none, or only part of a snapshot
 	History []shard.Position // first LSN of each epoch that has writes
@@ -69,13 +68,21 @@ type Meta struct {
 	Reserved uint64 // the stored number of reservations
 }
 
-// AddMeta adds a shard's next key to m. known is false unless the key is a bucket's, or another of m's with a well-
-// formed value. ok is false if it is a bucket's and its value is malformed.
+// AddMeta adds one of a shard's keys to m, if it is one that Meta holds. The results are:
+//
+//	known  ok
+//	true   true   the key was added
+//	true   false  the key is a bucket's, and its value is malformed
+//	false  true   it is any other key, or another malformed value
 func AddMeta(m *Meta, key, value []byte) (known, ok bool) {
+	const prefixSize, numberSize = len(MetaBucket), 8
+	isBucket := len(key) == prefixSize+1 && string(key[:prefixSize]) == MetaBucket
+	isEpoch := len(key) == prefixSize+numberSize && string(key[:prefixSize]) == MetaEpoch
+
 	switch {
-	case len(key) == 3 && string(key[:2]) == MetaBucket:
+	case isBucket:
 		users, lsn, ok := ReadBucket(value)
-		m.Counts[key[2]] = users
+		m.Counts[key[prefixSize]] = users
 		m.Last = max(m.Last, lsn)
 		return true, ok
 
@@ -84,9 +91,9 @@ func AddMeta(m *Meta, key, value []byte) (known, ok bool) {
 		m.Reserved, n = binary.Uvarint(value)
 		return n > 0 && n == len(value), true
 
-	case len(key) == 10 && string(key[:2]) == MetaEpoch && len(value) == 8:
-		first := shard.Position{Epoch: binary.BigEndian.Uint64(key[2:]), LSN: binary.BigEndian.Uint64(value)}
-		m.History = append(m.History, first)
+	case isEpoch && len(value) == numberSize:
+		epoch := binary.BigEndian.Uint64(key[prefixSize:])
+		m.History = append(m.History, shard.Position{Epoch: epoch, LSN: binary.BigEndian.Uint64(value)})
 		return true, true
 	}
 

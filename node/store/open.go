@@ -93,7 +93,7 @@ func Open(c Options, mode Mode) (DB, error) {
 // Close closes a database that is no longer in use, and releases its lock. A serving node never calls Close, and simply
 // exits.
 func Close(db DB) {
-	for i := range 2*len(db.families) + 1 {
+	for i := range numWithStaged(db) {
 		if family := familyAt(db, i); family != nil {
 			family.handle.Destroy()
 		}
@@ -196,12 +196,14 @@ func newDB(c Options, o *grocksdb.Options, rocks *grocksdb.DB, names []string,
 
 		switch {
 		case isShard && s < c.Shards:
-			first, second := &family{handle: handle, id: handle.ID(), name: name}, db.families[s].Load()
-			if second != nil && second.id < first.id {
-				first, second = second, first
+			// Of a shard's two column families, the one with the higher id is the staged copy.
+			current := &family{handle: handle, id: handle.ID(), name: name}
+			staged := db.families[s].Load()
+			if staged != nil && staged.id < current.id {
+				current, staged = staged, current
 			}
-			db.families[s].Store(first)
-			db.staged[s].Store(second)
+			db.families[s].Store(current)
+			db.staged[s].Store(staged)
 		case name == raftFamily:
 			db.raft = &family{handle: handle, id: handle.ID(), name: name}
 			db.raftID = handle.ID()

@@ -42,6 +42,7 @@ func AdvanceRaw(w *Walk) bool {
 		w.native = nativeHandle(w.scan.all)
 	}
 
+	// Refill the buffer. The iterator is then at the first entry that was not copied.
 	if all := w.scan.all; len(w.unread) == 0 {
 		if !all.Valid() {
 			if err := all.Err(); err != nil {
@@ -49,15 +50,18 @@ func AdvanceRaw(w *Walk) bool {
 			}
 			return false
 		}
-		room := all.Key().Size() + all.Value().Size() + copyAhead
+		room := all.Key().Size() + all.Value().Size() + copyAhead // at least one entry fits
 		w.buffer = slices.Grow(w.buffer[:0], room)[:room]
 		to := (*C.char)(unsafe.Pointer(&w.buffer[0]))
 		w.unread = w.buffer[:C.copy_entries((*C.rocksdb_iterator_t)(w.native), to, C.size_t(room))]
 	}
 
-	keyEnd := 8 + binary.NativeEndian.Uint32(w.unread)
-	end := keyEnd + binary.NativeEndian.Uint32(w.unread[4:])
-	w.Key, w.Value = w.unread[8:keyEnd], w.unread[keyEnd:end]
+	// Take the first entry, as copy_entries has laid it out.
+	const valueSizeAt, keyAt = 4, 8
+	keyEnd := keyAt + binary.NativeEndian.Uint32(w.unread)
+	end := keyEnd + binary.NativeEndian.Uint32(w.unread[valueSizeAt:])
+	w.Key = w.unread[keyAt:keyEnd]
+	w.Value = w.unread[keyEnd:end]
 	w.unread = w.unread[end:]
 
 	return true

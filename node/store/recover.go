@@ -43,7 +43,7 @@ func RecoverLog[T any](db DB, dir string, acc T, fold func(T, []byte) T) (format
 		}
 
 		// Column family ids only grow, so an id above the database's highest means that the WAL is newer than the
-		// database.
+		// database. The filter only visits the ids, and keeps nothing.
 		_, batchErr := filterBatch(piece.Batch, func(family uint32) bool {
 			tables.Lacked = tables.Lacked || family > newestFamily
 			return false
@@ -104,7 +104,7 @@ func LogPieces(found []format.Piece) []walcheck.Piece {
 // applied to it. The number is 0 if its stored value is missing or corrupt.
 func Applied(db DB) (map[uint32]uint64, error) {
 	applied := map[uint32]uint64{}
-	for i := range len(db.families) + 1 {
+	for i := range numCurrent(db) {
 		family := familyAt(db, i)
 		if family == nil {
 			continue
@@ -117,7 +117,7 @@ func Applied(db DB) (map[uint32]uint64, error) {
 		applied[family.id] = 0
 
 		value, err := getValue(db, family, db.read, []byte(key))
-		if IsCorruption(err) {
+		if IsCorruption(err) { // one corrupt shard must not keep the others from starting
 			continue
 		}
 		if err != nil {
@@ -146,7 +146,7 @@ func Replay(db DB, r format.Recovery) error {
 		}
 
 		missing, err := filterBatch(piece.Batch, func(family uint32) bool {
-			last, exists := applied[family]
+			last, exists := applied[family] // a dropped column family or a staged copy gets nothing
 			return exists && walcheck.Replays(last, piece.Sequence)
 		})
 		if err != nil {

@@ -138,34 +138,21 @@ const (
 	editColumnFamily = 200
 )
 
-// appendDeletion appends an edit that removes a table file from its level. The edit starts a new block.
+// appendDeletion appends an edit that removes a table file from its level. The edit starts a new block, so that it
+// never has to be fragmented. Its record is a masked CRC (4 bytes), the edit's length (2), the type (1) and the edit.
 func appendDeletion(manifest []byte, family uint32, level int, number uint64) []byte {
 	record := []byte{manifestRecord}
 	for _, field := range [...]uint64{editDeletedFile, uint64(level), number, editColumnFamily, uint64(family)} {
 		record = binary.AppendUvarint(record, field)
 	}
-	masked := bits.RotateLeft32(crc32.Checksum(record, castagnoli), -15) + manifestCRCDelta
+	editSize := len(record) - 1 // the CRC covers the type, but the length does not
 
-	manifest = append(manifest, make([]byte, manifestBlock-len(manifest)%manifestBlock)...)
+	masked := bits.RotateLeft32(crc32.Checksum(record, castagnoli), -15) + manifestCRCDelta // crc32c::Mask
+
+	padding := manifestBlock - len(manifest)%manifestBlock
+	manifest = append(manifest, make([]byte, padding)...)
 	manifest = binary.LittleEndian.AppendUint32(manifest, masked)
-	manifest = binary.LittleEndian.AppendUint16(manifest, uint16(len(record)-1))
+	manifest = binary.LittleEndian.AppendUint16(manifest, uint16(editSize))
+
 	return append(manifest, record...)
-}
-
-// linkedCopyPrefix starts the name of each directory that LinkedCopy creates.
-const linkedCopyPrefix = "look-"
-
-// LinkedCopy creates a copy of a data directory's database in a new subdirectory, with cloneFiles, and returns its
-// path. Opening and writing to the copy does not change the original. The path may be set even if there is an error.
-func LinkedCopy(dir string) (string, error) {
-	if _, err := CheckFormat(dir); err != nil {
-		return "", err
-	}
-
-	linked, err := os.MkdirTemp(dir, linkedCopyPrefix)
-	if err != nil {
-		return "", err
-	}
-
-	return linked, cloneFiles(dir, linked)
 }

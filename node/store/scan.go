@@ -19,9 +19,9 @@ import (
 // returns keys that the range deletion of a WipePart has deleted. So keys and values come from the iterator that
 // ignores range deletions, and the other iterator only shows whether a key was wiped.
 type Scan struct {
-	all     *grocksdb.Iterator // ignores range deletions; nil if the shard has no column family
-	live    *grocksdb.Iterator // applies range deletions; nil in a scan from OpenRawScan
-	options [2]*grocksdb.ReadOptions
+	all     *grocksdb.Iterator       // ignores range deletions; nil if the shard has no column family
+	live    *grocksdb.Iterator       // applies range deletions; nil in a scan from OpenRawScan
+	options [2]*grocksdb.ReadOptions // of all and live; they must outlast the iterators
 
 	// family keeps the column family's handle from being destroyed before CloseScan, because an iterator of RocksDB 9
 	// uses the handle in each seek.
@@ -29,6 +29,7 @@ type Scan struct {
 	current *atomic.Pointer[family] // the shard's column family now; see Outlived
 }
 
+// scanReadahead is how many bytes a scan reads at a time.
 const scanReadahead = 256 << 10
 
 // WithoutReadahead returns a copy of db whose scans do not read ahead. That suits scans that jump between scattered
@@ -116,7 +117,7 @@ type Walk struct {
 	scan     Scan
 	start    []byte
 	backward bool // in descending order; not for AdvanceRaw
-	started  bool
+	started  bool // the walk has sought start
 	aligned  bool // the iterator scan.live is positioned at Key
 
 	// For AdvanceRaw.
@@ -151,6 +152,7 @@ func Advance(w *Walk) bool {
 	for all.Valid() {
 		key := all.Key().Data()
 
+		// Bring live to the same key, to learn whether it was wiped. Usually one step does that, and saves a seek.
 		if w.aligned {
 			step(live)
 			w.aligned = live.Valid() && bytes.Equal(live.Key().Data(), key)
@@ -205,6 +207,7 @@ func GetFrom(scan Scan, key []byte) ([]byte, error) {
 		return nil, nil
 	}
 
+	// As in Advance, the key exists only if both iterators find it.
 	for _, it := range [...]*grocksdb.Iterator{scan.all, scan.live} {
 		if it == nil {
 			continue

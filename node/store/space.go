@@ -59,11 +59,11 @@ type freeSpace struct {
 var (
 	// Reserve is the space that must be free before a write. The disk must never fill up, because the WAL cannot be
 	// appended to after a failed write, and compactions need room.
-	Reserve = freeSpace{shard.WriteReserve, 8, "must stay free as a reserve"}
+	Reserve = freeSpace{maxBytes: shard.WriteReserve, divisor: 8, purpose: "must stay free as a reserve"}
 
 	// Opening is the space that must be free before Open. It is less than Reserve. RocksDB writes a log, a manifest and
 	// an options file when it opens, and aborts the process with a failed assertion if it cannot.
-	Opening = freeSpace{4 << 20, 16, "are needed to start"}
+	Opening = freeSpace{maxBytes: 4 << 20, divisor: 16, purpose: "are needed to start"}
 )
 
 // fileSystemBytes returns the free and the total bytes of a file system. Blocks are counted in units of Frsize
@@ -140,6 +140,7 @@ func YieldWAL(dir string) (int64, error) {
 	return wal.YieldSegments(dir, -space.Room(DiskSpace(DB{dir: dir})))
 }
 
+// probeName is the file that ProbeDisk writes.
 const probeName = "probe"
 
 // ProbeDisk tests whether dir is writable, by writing, syncing and removing a small file.

@@ -34,7 +34,7 @@ type Stopped struct {
 	Marks      map[int]shard.Mark // the corruption marks, before ReconcileMarks
 	Unreadable map[int]string     // the result of UnreadableShards; do not scan these shards
 
-	isCopy bool
+	isCopy bool // Path is temporary, and CloseStopped removes it
 }
 
 // OpenStopped opens the store in dir for a command, tolerating unreadable files, and verifies and replays its WAL. The
@@ -51,6 +51,7 @@ func OpenStopped(dir string, options StoppedOptions) (s Stopped, err error) {
 		return s, err
 	}
 
+	// Open the database.
 	s = Stopped{Path: dir, isCopy: options.Copy}
 	if options.Copy {
 		s.Path, err = LinkedCopy(dir)
@@ -66,6 +67,7 @@ func OpenStopped(dir string, options StoppedOptions) (s Stopped, err error) {
 		return s, err
 	}
 
+	// Find out whose it is.
 	if options.AsNode {
 		if err = CheckLocal(s.DB); err != nil {
 			return s, err
@@ -80,7 +82,7 @@ func OpenStopped(dir string, options StoppedOptions) (s Stopped, err error) {
 	}
 
 	// Look for lost writes before the replay, so that a store that is refused stays as it is.
-	s.Recovery, _, err = RecoverLog(s.DB, dir, 0, nil)
+	s.Recovery, _, err = RecoverLog(s.DB, dir, 0, nil) // a copy has no WAL of its own
 	if err != nil {
 		return s, err
 	}
@@ -100,6 +102,7 @@ func OpenStopped(dir string, options StoppedOptions) (s Stopped, err error) {
 		return s, err
 	}
 
+	// The store is accepted, and may be written.
 	if _, err = RecordDoubts(s.DB, verdict); err != nil {
 		return s, err
 	}

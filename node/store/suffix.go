@@ -39,7 +39,7 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 
 	// Clear a short suffix key by key, because a part with a range deletion needs AtOnce, which makes the loop that
 	// writes the WAL wait for RocksDB.
-	cleared := after.Named == 0
+	cleared := after.Named == 0 // the node is no longer the shard's witness
 	if cleared && before.End-before.Base <= maxKeyDeletes {
 		addRecord(&p, tagFamilyDelete, family, []byte(SuffixKey), nil)
 		deleteSuffixEntries(&p, family, before.Base, before.End)
@@ -51,6 +51,7 @@ func SuffixPart(s int, family uint32, before *shard.Suffix, fx *replica.Effect) 
 		return p
 	}
 
+	// Store the description and the new entries.
 	var value bytes.Buffer
 	enc := msgpack.GetEncoder()
 	defer msgpack.PutEncoder(enc)
@@ -144,10 +145,13 @@ func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries
 		value := bytes.NewReader(w.Value)
 		decoder.Reset(value)
 		entry, err := decodeEntry(decoder)
-		found = found && w.Key[0] == SuffixKey[0] && err == nil
-		if !found || entry.LSN != lsn || entry.Epoch != shard.EpochAt(suffix.History, lsn) {
+		readable := found && w.Key[0] == SuffixKey[0] && err == nil
+		inPlace := entry.LSN == lsn && entry.Epoch == shard.EpochAt(suffix.History, lsn)
+		if !readable || !inPlace {
 			return nil, fmt.Errorf("%w: the entry at LSN %d is missing or malformed", ErrSuffix, lsn)
 		}
+
+		// What the decoder has left is the entry's Before and Replaced; see SuffixKey.
 		if rest := w.Value[len(w.Value)-value.Len():]; len(rest) >= beforeSize {
 			entry.Before = readBefore(rest)
 			entry.Replaced = string(rest[beforeSize:])

@@ -27,7 +27,7 @@ type Swap struct {
 
 // Revival says how a former store joins again (rule R100).
 type Revival struct {
-	Member  uint64 `json:"member"`
+	Member  uint64 `json:"member"`  // the store's Raft member id
 	Resized bool   `json:"resized"` // the cluster's nodes have changed, which the store may not know
 }
 
@@ -57,10 +57,11 @@ func AsideStores(dir string) ([]string, error) {
 // CheckRecovered returns ErrDataDir if a run of "node recover" on the data directory has not finished. Some of the
 // cluster's directories may then have the recovered Raft state, and others the old state.
 func CheckRecovered(dir string) error {
-	if _, err := os.Stat(filepath.Join(dir, recoveryName)); err != nil {
-		if IsDiskError(err) {
-			return err
-		}
+	_, err := os.Stat(filepath.Join(dir, recoveryName))
+	if IsDiskError(err) {
+		return err
+	}
+	if err != nil { // there is no marker, or no accessible directory, which the start reports later
 		return nil
 	}
 
@@ -158,8 +159,10 @@ func EndRecovery(dir string) error {
 	}
 
 	for _, file := range files {
-		if file.Name() == UnusableName || file.Name() == leftOutName || isTemporary(file.Name(), linkedCopyPrefix) {
-			if err := os.RemoveAll(filepath.Join(dir, file.Name())); err != nil {
+		name := file.Name()
+		barsStart := name == UnusableName || name == leftOutName
+		if barsStart || isTemporary(name, linkedCopyPrefix) {
+			if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
 				return err
 			}
 		}
@@ -168,6 +171,7 @@ func EndRecovery(dir string) error {
 		return err
 	}
 
+	// The marker goes last, so that an interrupted call leaves the recovery unfinished, and is repeated.
 	if err := os.Remove(filepath.Join(dir, recoveryName)); err != nil {
 		return err
 	}

@@ -16,15 +16,23 @@ import (
 // ErrValue reports a stored user that cannot be decoded.
 var ErrValue = errors.New("corrupt value of a stored user")
 
-// valueFields is the number of fields that every stored user has. A user is stored as a msgpack array of epoch, LSN,
-// name, email and group, and then its extension. The id is in the key.
-const valueFields = 5
+// A user is stored as a msgpack array of these fields, of which the last three are its extension. The id is in the key.
+const (
+	epochField = iota
+	lsnField
+	nameField
+	emailField
+	groupField
+	createdField
+	sinceCreatedField // the ms from the creation to the last update
+	attributesField
+)
 
-// nameField is the position of the name.
-const nameField = 2
+// valueFields is the number of fields that every stored user has.
+const valueFields = groupField + 1
 
 // isText marks the fields of a stored user that are strings. The others are integers.
-var isText = [...]bool{nameField: true, 3: true, 7: true}
+var isText = [...]bool{nameField: true, emailField: true, attributesField: true}
 
 // Encoder is a reusable buffer for encoding users. It is not safe for concurrent use.
 type Encoder struct {
@@ -96,147 +104,63 @@ func DecodeValue[T string | []byte](value T) (shard.Record, error) {
 			return shard.Record{}, fmt.Errorf("%w: element %d is missing", ErrValue, i)
 		}
 
-		if end := len(packedOwner) + len(uuid.Nil); i == nameField && len(rest) >= end && rest[:2] == packedOwner {
-			texts[i], rest = uuid.UUID([]byte(rest[2:end])).String(), rest[end:]
+		const packedSize = len(packedOwner) + len(uuid.Nil)
+		if i == nameField && len(rest) >= packedSize && rest[:len(packedOwner)] == packedOwner {
+			texts[i] = uuid.UUID([]byte(rest[len(packedOwner):packedSize])).String()
+			rest = rest[packedSize:]
 			continue
 		}
 
-		// The format byte either has the number or length, or says in how many bytes it follows.
-		c := rest[0]
-		n, size := uint64(int8(c)), 0
+		// An element starts with a number n: an integer's value, or a string's length. The first byte, the code, either
+		// contains n, or says in how many further bytes it follows, big-endian.
+		code := rest[0]
+		var n uint64
+		width := 0
+		valid := msgpcode.IsString(code) == isText[i]
 		switch {
-		case msgpcode.IsString(c) != isText[i]:
-			size = len(rest)
-		case msgpcode.IsFixedNum(c):
-		case msgpcode.IsFixedString(c):
-			n = uint64(c & msgpcode.FixedStrMask)
-		case c >= msgpcode.Str8 && c <= msgpcode.Str32:
-			n, size = 0, 1<<(c-msgpcode.Str8)
-		case c >= msgpcode.Uint8 && c <= msgpcode.Int64:
-			n, size = 0, 1<<((c-msgpcode.Uint8)%4)
+		case msgpcode.IsFixedNum(code):
+			n = uint64(int8(code))
+		case msgpcode.IsFixedString(code):
+			n = uint64(code & msgpcode.FixedStrMask)
+		case code >= msgpcode.Str8 && code <= msgpcode.Str32:
+			width = 1 << (code - msgpcode.Str8)
+		case code >= msgpcode.Uint8 && code <= msgpcode.Uint64:
+			width = 1 << (code - msgpcode.Uint8)
+		case code >= msgpcode.Int8 && code <= msgpcode.Int64:
+			width = 1 << (code - msgpcode.Int8)
+			if len(rest) > 1 && int8(rest[1]) < 0 {
+				n = math.MaxUint64 // extends the sign
+			}
 		default:
-			size = len(rest)
+			valid = false
 		}
-		if size >= len(rest) {
+		if !valid || width >= len(rest) {
 			return shard.Record{}, fmt.Errorf("%w: element %d has the wrong type or is cut off", ErrValue, i)
 		}
-
-		if c >= msgpcode.Int8 && c <= msgpcode.Int64 && rest[1] >= 0x80 {
-			n = math.MaxUint64 // extends the sign
-		}
-		for k := range size {
+		for k := range width {
 			n = n<<8 | uint64(rest[1+k])
 		}
-		numbers[i], rest = n, rest[1+size:]
+		rest = rest[1+width:]
 
-		if isText[i] && n > uint64(len(rest)) {
+		switch {
+		case !isText[i]:
+			numbers[i] = n
+		case n > uint64(len(rest)):
 			return shard.Record{}, fmt.Errorf("%w: element %d has %d bytes, but %d are left", ErrValue, i, n, len(rest))
-		}
-		if isText[i] {
-			texts[i], rest = rest[:n], rest[n:]
-		}
-	}
-
-	return shard.Record{Epoch: numbers[0], LSN: numbers[1], Name: texts[2], Email: texts[3], Group: int64(numbers[4]),
-		Created: int64(numbers[5]), Updated: int64(numbers[5] + numbers[6]), Attributes: texts[7]}, nil
-}
-
-// Cursor tracks a read of all users of a shard, during which ReadUsers checks the users against the stored bucket
-// counts. It also holds the shard's metadata.
-type Cursor struct {
-	Meta
-	Done bool // all users were read, and every bucket matched its count
-
-	next  []byte  // key at which the read continues
-	found Buckets // number of users read so far, by bucket
-
-	reservations uint64 // number read so far
-}
-
-// NewCursor reads a shard's metadata, and returns a cursor before its first record.
-func NewCursor(scan Scan) (Cursor, error) {
-	c := Cursor{next: []byte{shard.ReservationPrefix}}
-
-	w := NewWalk(scan, []byte(MetaBucket))
-	for Advance(&w) {
-		known, ok := AddMeta(&c.Meta, w.Key, w.Value)
-		if !known {
-			break
-		}
-		if !ok {
-			return c, fmt.Errorf("%w: the stored user count of bucket %d is malformed", shard.ErrScan, w.Key[2])
+		default:
+			texts[i] = rest[:n]
+			rest = rest[n:]
 		}
 	}
 
-	return c, w.Err
-}
-
-// SkipReservations returns a cursor before the first user.
-func SkipReservations(c Cursor) Cursor {
-	c.next, c.reservations = []byte{shard.UserPrefix}, c.Reserved
-
-	return c
-}
-
-// ReadUsers reads the next records, which are reservations and then users: at most maxUsers, stopping early at
-// maxBytes. Each bucket is checked against its count when the read leaves it, so the records are known to be complete
-// only when the cursor is Done. A mismatch returns shard.ErrScan.
-func ReadUsers(scan Scan, c Cursor, maxUsers, maxBytes int) ([]shard.Record, Cursor, error) {
-	var users []shard.Record
-	size := 0
-	reached := len(c.Counts) // the bucket of the first unread user
-
-	w := NewWalk(scan, c.next)
-	for Advance(&w) {
-		count, bucket := &c.reservations, 0
-		id, isRecord := shard.KeyID(w.Key)
-		if isRecord {
-			count, bucket = &c.found[w.Key[1]], int(w.Key[1])
-		} else {
-			id, isRecord = shard.ReservationKeyID(w.Key)
-		}
-		if !isRecord {
-			break
-		}
-
-		if len(users) > 0 && (len(users) >= maxUsers || size >= maxBytes) {
-			c.next = bytes.Clone(w.Key)
-			reached = bucket
-			break
-		}
-
-		user, err := DecodeValue(w.Value)
-		if err != nil {
-			return nil, c, err
-		}
-		user.ID = id
-
-		users = append(users, user)
-		size += len(w.Key) + len(w.Value)
-		*count++
-	}
-	if w.Err != nil {
-		return nil, c, w.Err
-	}
-
-	if err := shard.CheckScan((*[256]uint64)(&c.Counts), (*[256]uint64)(&c.found), 0, reached); err != nil {
-		return nil, c, err
-	}
-	if reached > 0 {
-		if err := CheckReserved(&c.Meta, c.reservations); err != nil {
-			return nil, c, err
-		}
-	}
-	c.Done = reached == len(c.Counts)
-
-	return users, c, nil
-}
-
-// CheckReserved returns shard.ErrScan unless a scan has found as many reservations as the shard's metadata records.
-func CheckReserved(m *Meta, found uint64) error {
-	if found == m.Reserved {
-		return nil
-	}
-
-	return fmt.Errorf("%w: a scan found %d reservations, but their stored count is %d", shard.ErrScan, found, m.Reserved)
+	return shard.Record{
+		Epoch:      numbers[epochField],
+		LSN:        numbers[lsnField],
+		Name:       texts[nameField],
+		Email:      texts[emailField],
+		Group:      int64(numbers[groupField]),
+		Created:    int64(numbers[createdField]),
+		Updated:    int64(numbers[createdField] + numbers[sinceCreatedField]),
+		Attributes: texts[attributesField],
+	}, nil
 }

@@ -54,7 +54,7 @@ func StartWriter(db DB) (Writer, error) {
 	options := (*C.rocksdb_writeoptions_t)(nativeHandle(db.write))
 	go C.serve_writes(rocks, options, C.int(sockets[1]))
 
-	return Writer{os.NewFile(uintptr(sockets[0]), "the RocksDB writer's socket")}, nil
+	return Writer{socket: os.NewFile(uintptr(sockets[0]), "the RocksDB writer's socket")}, nil
 }
 
 // nativeHandle returns the C pointer that a grocksdb object wraps. Not all supported versions have a getter for it.
