@@ -160,7 +160,8 @@ class Flows(unittest.TestCase):
         self.assertIsNone(service.log_in(odd, "\ud800"))
         for typed in ['@" OR id="' + id, "*@example.org", "", "\0@", "\ud800@", '"' * 253 + "@", "@" * 5000]:
             self.assertIsNone(service.log_in(typed, OLD))
-        self.assertRaises(ValueError, service.sign_up, "", "Nobody", OLD)
+        for invalid in ("", "@", "Joan <joan@example.org>", "a@example.org,b@example.org"):
+            self.assertRaises(ValueError, service.sign_up, invalid, "Nobody", OLD)
         self.assertRaises(ValueError, service.sign_up, "short@example.org", "Short", "")
 
         self.assertEqual(must(Tandem(patience=120).get(id))["attributes"], {})
@@ -174,7 +175,8 @@ class Flows(unittest.TestCase):
         self.assertEqual([owner(session) for session in sessions], [None] + [id] * accounts.MAX_SESSIONS)
         with later(accounts.SESSION_SECONDS):
             self.assertIsNone(owner(sessions[1]))
-        service.log_out(sessions[1])
+        self.assertTrue(service.log_out(sessions[1]))
+        self.assertFalse(service.log_out(sessions[1]))
         self.assertEqual([owner(session) for session in sessions[1:3]], [None, id])
         service.log_out(sessions[2], everywhere=True)
         self.assertIsNone(owner(sessions[3]))

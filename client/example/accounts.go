@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/mail"
 	"strings"
 	"unicode/utf8"
 
@@ -33,8 +34,9 @@ var (
 // sign-ups could both find it free, so only the cluster can decide.
 func (s service) signUp(ctx context.Context, name, email, password string, p profile) error {
 	email = strings.TrimSpace(email) // the cluster ignores an email's case, but not the spaces around it
+	parsed, err := mail.ParseAddress(email)
 	switch {
-	case !strings.Contains(email, "@"):
+	case err != nil || parsed.Address != email: // "Ada <ada@example.org>" would be a second account for one mailbox
 		return errEmail
 	case utf8.RuneCountInString(password) < minPassword:
 		return errShortPassword

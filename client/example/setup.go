@@ -13,9 +13,9 @@ import (
 // and binds every application.
 
 const missingConstraint = `this cluster accepts duplicate emails. Make them unique, then run the example again:
-  bin/tandem index create email --unique --gateway %s
+  bin/tandem index create email --unique --ignore-case --gateway %s
 or, with docker compose:
-  docker compose exec gateway tandem index create email --unique`
+  docker compose exec gateway tandem index create email --unique --ignore-case`
 
 // requireUniqueEmails fails unless the cluster has the constraint that signUp relies on.
 func requireUniqueEmails(ctx context.Context, c *client.Client, gateway string) error {

@@ -100,14 +100,15 @@ class Accounts:
         user = self.owner(token, "sessions")
         return without(user, self.hidden) if user and not is_blocked(user) else None
 
-    def log_out(self, token: str, everywhere: bool = False) -> None:
+    def log_out(self, token: str, everywhere: bool = False) -> bool:
+        """Returns whether the session was valid."""
         def decide(user: Json) -> Json | None:
             if not self.holds(user, "sessions", token):
                 return None
             others = [entry for entry in unexpired(user, "sessions") if entry[0] != self.digest(token)]
             return {"attributes": {"sessions": [] if everywhere else others}}
 
-        self.update(self.owner(token, "sessions"), decide)
+        return self.update(self.owner(token, "sessions"), decide) is not None
 
     def rename(self, token: str, shown: str, name: str) -> bool:
         """Saves a form, unless the name has changed since the form showed it.
@@ -139,7 +140,7 @@ class Accounts:
 
     def find(self, email: str) -> Json | None:
         email = email.strip()
-        return next(self.tandem.find("email=" + quote(email)), None) if is_email(email) else None
+        return next(self.tandem.find("email=" + quote(email)), None) if is_searchable(email) else None
 
     def owner(self, token: str, kind: str) -> Json | None:
         user = self.tandem.get(token.partition(":")[0])  # get refuses anything but an id
@@ -217,7 +218,13 @@ def is_blocked(user: Json) -> bool:
 
 
 def is_email(text: str) -> bool:
-    return "@" in text and text.isprintable() and len(text.encode()) <= 254
+    """Accepts one bare address. A mailer would send to joan@example.org for "Joan <joan@example.org>" too."""
+    return is_searchable(text) and bool(re.fullmatch(r"[^@\s<>(),;:]+@[^@\s<>(),;:]+", text))
+
+
+def is_searchable(email: str) -> bool:
+    """This is less strict than is_email, so that imported accounts can log in."""
+    return "@" in email and email.isprintable() and len(email.encode()) <= 254
 
 
 def without(user: Json, keys: set[str]) -> Json:
@@ -313,8 +320,7 @@ def run(arguments: list[str]) -> str:
         case ["check", token]:
             return json.dumps(accounts().check_session(token) or sys.exit("the session is not valid"))
         case ["log-out", token]:
-            accounts().log_out(token)
-            return "logged out"
+            return "logged out" if accounts().log_out(token) else sys.exit("the session is not valid")
         case ["begin-reset", email]:
             return (accounts().begin_reset(email) or sys.exit("no account has that email"))[1]
         case ["finish-reset", token]:

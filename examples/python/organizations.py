@@ -3,6 +3,7 @@
     tandem index create attributes.orgs
 
 Each account holds its own roles, so nothing here can ensure that an organization keeps an owner.
+The roles are not private, so every token with the role write can change them.
 """
 from accounts import Accounts
 from tandem import Json, quote

@@ -21,6 +21,7 @@ class Providers:
         Returns None if another account has the email, because a matching email does not prove ownership.
         """
         login = login_of(provider, subject)
+        email = email.strip()
         if not (found := self.find(login)):
             self.accounts.create(email if is_email(email) else "", name, {"logins": [login]})
             found = self.find(login)  # a concurrent sign-in may have won
