@@ -121,8 +121,9 @@ func Vacant(node *Node) (names []string) {
 func NodeName(node *Node, n int) string { return shard.SlotAt(node.Roster.Load().Slots, n).Name }
 
 // Drained reports whether this node has been removed from the cluster.
-func Drained(node *Node) bool {
-	state := node.State.Load()
+func Drained(node *Node) bool { return isDrainedIn(node.State.Load(), node) }
+
+func isDrainedIn(state *views.State, node *Node) bool {
 	return node.Self < len(state.Members) && state.Members[node.Self] == 0 && slices.Contains(state.Replaced, node.Member)
 }
 
@@ -170,6 +171,7 @@ func RecordOrigin(current *atomic.Pointer[Origin], state views.State) {
 // Handshake returns this node's current handshake.
 func Handshake(node *Node) shard.Greeting {
 	origin := node.Origin.Load()
+	state := node.State.Load()
 
 	g := node.Handshake
 	g.Incarnation = origin.Incarnation
@@ -177,8 +179,8 @@ func Handshake(node *Node) shard.Greeting {
 	g.Recovered = origin.Recovered
 	g.Member = node.Member
 	g.Start = node.Start.Number
-	g.Replaced = node.State.Load().Replaced
-	g.Drained = Drained(node)
+	g.Replaced = state.Replaced
+	g.Drained = isDrainedIn(state, node)
 	if roster := node.Roster.Load(); roster.Revision > 0 {
 		g.Roster = *roster
 	}
