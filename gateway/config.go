@@ -1,24 +1,14 @@
 package main
 
 import (
-	"cmp"
-	"fmt"
 	"io"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
-	"github.com/google/uuid"
 
 	"tandem/cli"
 	"tandem/gateway/admission"
-	"tandem/gateway/auth"
-	"tandem/gateway/forward"
-	"tandem/gateway/rest"
-	"tandem/gateway/router"
 	"tandem/internal/proc"
-	"tandem/shard"
 	"tandem/wire/certs"
 )
 
@@ -87,88 +77,6 @@ func (c config) Automatic() map[string]int {
 	return chosen
 }
 
-// Limits of the settings.
-const (
-	maxLists      = 1 << 16
-	minBufferedMB = 24 // 3/4 of --buffered-mb is for long lists, and must fit a page of the largest users
-	maxBufferedMB = 1 << 20
-	maxSlowKB     = 1 << 20
-	maxRate       = 1_000_000
-
-	minTime     = time.Millisecond
-	maxDeadline = time.Duration(shard.RememberFor / 10 * 9) // retries must end before the nodes forget the request id
-)
-
-// check validates the settings and returns the ring and the shard layout. Errors wrap proc.ErrSettings.
-func check(c config) ([]proc.Member, shard.Layout, error) {
-	members, err := proc.ParseMembers("--nodes", c.Nodes)
-	if err != nil {
-		return nil, shard.Layout{}, err
-	}
-
-	layout := shard.Layout{Nodes: len(members), Shards: c.Shards}
-	if err = shard.CheckLayout(layout); err != nil {
-		return nil, layout, fmt.Errorf("%w: %w", proc.ErrSettings, err)
-	}
-
-	err = cmp.Or(
-		proc.CheckName("--cluster", c.Cluster),
-		proc.CheckListen("--listen", c.Listen),
-		certs.Check(c.Settings),
-		auth.CheckRoleMap(c.JWTRoleMap),
-		proc.Within("--links", c.Links, 1, 64),
-		proc.Within("--max-connections", c.MaxConnections, 1, proc.MaxConnections),
-		proc.Within("--max-requests", c.MaxRequests, 0, proc.MaxConnections),
-		proc.Within("--client-connections", c.ClientConnections, 0, proc.MaxConnections),
-		proc.Within("--client-rate", c.ClientRate, 0, maxRate),
-		proc.Within("--client-burst", c.ClientBurst, 0, maxRate),
-		proc.Within("--lists", c.Lists, 1, maxLists),
-		proc.Within("--scans", c.Scans, 1, maxLists),
-		proc.Within("--scan-deadline", c.ScanDeadline, time.Millisecond, time.Hour),
-		proc.Within("--buffered-mb", c.BufferedMB, minBufferedMB, maxBufferedMB),
-		proc.Within("--slow-kb", c.SlowKB, 1, maxSlowKB),
-		proc.Within("--deadline", budgetOf(c), minTime, maxDeadline),
-		proc.Within("--attempt-timeout (at most --deadline)", c.AttemptTimeout, minTime, budgetOf(c)+patienceOf(c)),
-		proc.Within("--slow-request", c.SlowRequest, 0, time.Hour),
-		proc.Within("--drain", c.Drain, 0, time.Hour),
-		proc.Within("--node-timeout", c.NodeTimeout, minTime, maxDeadline))
-	if err != nil {
-		return nil, layout, err
-	}
-
-	for _, origin := range c.CorsOrigins {
-		u, err := url.Parse(origin)
-		if origin != "*" && (err != nil || u.Host == "" || u.Scheme+"://"+u.Host != strings.ToLower(origin)) {
-			return nil, layout, fmt.Errorf("%w: --cors-origins: expected * or origins like https://host:port, found %q",
-				proc.ErrSettings, origin)
-		}
-	}
-
-	if _, err := rest.ParseProxies(c.TrustedProxies); err != nil {
-		return nil, layout, fmt.Errorf("%w: --trusted-proxies: %w", proc.ErrSettings, err)
-	}
-
-	if err := forward.CheckAddresses(c.Aggregators); err != nil {
-		return nil, layout, fmt.Errorf("%w: --aggregators: %w", proc.ErrSettings, err)
-	}
-
-	if (c.HTTPSCert == "") != (c.HTTPSKey == "") {
-		return nil, layout, fmt.Errorf("%w: expected --https-cert and --https-key together, found %q and %q",
-			proc.ErrSettings, c.HTTPSCert, c.HTTPSKey)
-	}
-	if (c.JWTKeys == "") != (c.JWTAudience == "") || (c.JWTKeys == "") != (c.JWTIssuer == "") {
-		return nil, layout, fmt.Errorf("%w: expected --jwt-jwks, --jwt-audience and --jwt-issuer together",
-			proc.ErrSettings)
-	}
-
-	if _, err := uuid.Parse(c.Incarnation); err != nil && c.Incarnation != "" {
-		return nil, layout, fmt.Errorf("%w: --incarnation: expected a UUID from a node's STATUS, found %q: %w",
-			proc.ErrSettings, c.Incarnation, err)
-	}
-
-	return members, layout, nil
-}
-
 const gatewayHelp = "The gateway of a Tandem cluster: serves users over REST and stores no data. " +
 	"Without a command it runs the server; the commands are clients of a running gateway."
 
@@ -177,64 +85,4 @@ func parserOptions(out, log io.Writer, exit func(int)) []kong.Option {
 	return []kong.Option{kong.Name(proc.Program()), proc.Envars("TANDEM"), kong.Writers(out, log), kong.Exit(exit),
 		proc.ReadFile(), kong.Vars{"version": "gateway " + proc.Build()}, kong.Description(gatewayHelp),
 		kong.Help(cli.PrintHelp)}
-}
-
-// The limits that apply without --deadline, unless the gateway is overloaded.
-const (
-	patientDeadline = 5 * time.Second
-
-	// maxPatientTry limits how long after its client has left a write may still start at a node.
-	maxPatientTry = time.Second
-)
-
-// budgetOf returns the time in which requests should complete. It sizes the queues, and is the deadline under overload.
-func budgetOf(c config) time.Duration { return cmp.Or(c.Deadline, router.Budget) }
-
-// patienceOf returns how much longer requests may take without an overload.
-func patienceOf(c config) time.Duration { return cmp.Or(c.Deadline, patientDeadline) - budgetOf(c) }
-
-// routerConfigOf returns the settings that the router needs.
-func routerConfigOf(c config, traced bool) router.Config {
-	return router.Config{Cluster: c.Cluster, Incarnation: c.Incarnation, Listen: c.Listen, Links: c.Links,
-		Silence: c.NodeTimeout, Deadline: budgetOf(c) + patienceOf(c), Patience: patienceOf(c),
-		Try: c.AttemptTimeout, MaxTry: min(patienceOf(c), maxPatientTry), SlowRequest: c.SlowRequest, Traced: traced,
-		Leased: len(c.Aggregators) > 0, Build: proc.Build()}
-}
-
-// restConfigOf returns the settings that the REST service needs.
-func restConfigOf(c config) rest.Config {
-	return rest.Config{Deadline: budgetOf(c), Patience: patienceOf(c),
-		ListPatience: cmp.Or(c.Deadline, router.ListDeadline) - budgetOf(c),
-		SlowRequest:  c.SlowRequest, SlowKB: c.SlowKB, Lists: c.Lists,
-		Scans: c.Scans, ScanDeadline: c.ScanDeadline,
-		UnreadMB: c.BufferedMB, ClientConnections: c.ClientConnections, ClientRate: c.ClientRate,
-		ClientBurst: c.ClientBurst, OpenMetrics: c.OpenMetrics, OpenConsole: c.OpenConsole}
-}
-
-// authConfigOf returns the settings that name the sources of tokens.
-func authConfigOf(c config) auth.Config {
-	return auth.Config{Tokens: c.Tokens, JWTKeys: c.JWTKeys, JWTAudience: c.JWTAudience, JWTIssuer: c.JWTIssuer,
-		JWTRoles: c.JWTRoles, JWTRoleMap: c.JWTRoleMap, JWTAudienceClaim: c.JWTAudClaim}
-}
-
-// exposure describes what the settings leave unprotected. It is empty if the gateway is secured, listens on loopback
-// only, or runs with --insecure.
-func exposure(c config) string {
-	hasTokens := c.Tokens != "" || c.JWTKeys != ""
-	if c.HTTPSCert != "" && hasTokens || c.Insecure || proc.OnLoopback(c.Listen) {
-		return ""
-	}
-
-	risk := "anyone who can connect can read and write all users"
-	missing := "--tokens"
-	switch {
-	case hasTokens:
-		risk = "its traffic is not encrypted"
-		missing = "--https-cert"
-	case c.HTTPSCert == "":
-		missing = "--tokens and --https-cert"
-	}
-
-	return fmt.Sprintf("it listens on %s, and %s. Set %s, or --insecure if the network is trusted", c.Listen, risk,
-		missing)
 }

@@ -27,6 +27,7 @@ type handlers struct {
 	routes   *atomic.Pointer[http.Handler]
 }
 
+// newHandlers builds the chain from its end. lookup is nil if the gateway takes no tokens.
 func newHandlers(c config, service *rest.Service, lookup auth.Lookup) handlers {
 	h := handlers{withCORS: new(atomic.Pointer[http.Handler]), routes: new(atomic.Pointer[http.Handler])}
 	h.routes.Store(new(rest.Routes(service)))

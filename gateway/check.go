@@ -1,0 +1,129 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"tandem/gateway/auth"
+	"tandem/gateway/forward"
+	"tandem/gateway/rest"
+	"tandem/internal/proc"
+	"tandem/shard"
+	"tandem/wire/certs"
+)
+
+// Limits of the settings.
+const (
+	maxLinks      = 64
+	maxLists      = 1 << 16 // also for --scans
+	minBufferedMB = 24      // 3/4 of --buffered-mb is for long lists, and must fit a page of the largest users
+	maxBufferedMB = 1 << 20
+	maxSlowKB     = 1 << 20
+	maxRate       = 1_000_000
+
+	minTime     = time.Millisecond
+	maxDeadline = time.Duration(shard.RememberFor / 10 * 9) // retries must end before the nodes forget the request id
+)
+
+// check validates the settings and returns the ring and the shard layout. Errors wrap proc.ErrSettings.
+func check(c config) ([]proc.Member, shard.Layout, error) {
+	members, err := proc.ParseMembers("--nodes", c.Nodes)
+	if err != nil {
+		return nil, shard.Layout{}, err
+	}
+
+	layout := shard.Layout{Nodes: len(members), Shards: c.Shards}
+	if err = shard.CheckLayout(layout); err != nil {
+		return nil, layout, fmt.Errorf("%w: %w", proc.ErrSettings, err)
+	}
+
+	err = cmp.Or(
+		proc.CheckName("--cluster", c.Cluster),
+		proc.CheckListen("--listen", c.Listen),
+		certs.Check(c.Settings),
+		auth.CheckRoleMap(c.JWTRoleMap),
+		proc.Within("--links", c.Links, 1, maxLinks),
+		proc.Within("--max-connections", c.MaxConnections, 1, proc.MaxConnections),
+		proc.Within("--max-requests", c.MaxRequests, 0, proc.MaxConnections),
+		proc.Within("--client-connections", c.ClientConnections, 0, proc.MaxConnections),
+		proc.Within("--client-rate", c.ClientRate, 0, maxRate),
+		proc.Within("--client-burst", c.ClientBurst, 0, maxRate),
+		proc.Within("--lists", c.Lists, 1, maxLists),
+		proc.Within("--scans", c.Scans, 1, maxLists),
+		proc.Within("--scan-deadline", c.ScanDeadline, minTime, time.Hour),
+		proc.Within("--buffered-mb", c.BufferedMB, minBufferedMB, maxBufferedMB),
+		proc.Within("--slow-kb", c.SlowKB, 1, maxSlowKB),
+		proc.Within("--deadline", budgetOf(c), minTime, maxDeadline),
+		proc.Within("--attempt-timeout (at most --deadline)", c.AttemptTimeout, minTime, budgetOf(c)+patienceOf(c)),
+		proc.Within("--slow-request", c.SlowRequest, 0, time.Hour),
+		proc.Within("--drain", c.Drain, 0, time.Hour),
+		proc.Within("--node-timeout", c.NodeTimeout, minTime, maxDeadline))
+	if err != nil {
+		return nil, layout, err
+	}
+
+	for _, origin := range c.CorsOrigins {
+		if origin != "*" && !isOrigin(origin) {
+			return nil, layout, fmt.Errorf("%w: --cors-origins: expected * or origins like https://host:port, found %q",
+				proc.ErrSettings, origin)
+		}
+	}
+
+	if _, err := rest.ParseProxies(c.TrustedProxies); err != nil {
+		return nil, layout, fmt.Errorf("%w: --trusted-proxies: %w", proc.ErrSettings, err)
+	}
+
+	if err := forward.CheckAddresses(c.Aggregators); err != nil {
+		return nil, layout, fmt.Errorf("%w: --aggregators: %w", proc.ErrSettings, err)
+	}
+
+	if (c.HTTPSCert == "") != (c.HTTPSKey == "") {
+		return nil, layout, fmt.Errorf("%w: expected --https-cert and --https-key together, found %q and %q",
+			proc.ErrSettings, c.HTTPSCert, c.HTTPSKey)
+	}
+	if (c.JWTKeys == "") != (c.JWTAudience == "") || (c.JWTKeys == "") != (c.JWTIssuer == "") {
+		return nil, layout, fmt.Errorf("%w: expected --jwt-jwks, --jwt-audience and --jwt-issuer together",
+			proc.ErrSettings)
+	}
+
+	if _, err := uuid.Parse(c.Incarnation); err != nil && c.Incarnation != "" {
+		return nil, layout, fmt.Errorf("%w: --incarnation: expected a UUID from a node's STATUS, found %q: %w",
+			proc.ErrSettings, c.Incarnation, err)
+	}
+
+	return members, layout, nil
+}
+
+// isOrigin reports whether a text is a URL with only a scheme and a host, such as https://example.org:8443.
+func isOrigin(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && u.Host != "" && u.Scheme+"://"+u.Host == strings.ToLower(text)
+}
+
+// exposure describes what the settings leave unprotected. It is empty if the gateway is secured, listens on loopback
+// only, or runs with --insecure.
+func exposure(c config) string {
+	hasTokens := c.Tokens != "" || c.JWTKeys != ""
+	isSecured := hasTokens && c.HTTPSCert != ""
+	if isSecured || c.Insecure || proc.OnLoopback(c.Listen) {
+		return ""
+	}
+
+	risk := "anyone who can connect can read and write all users"
+	missing := "--tokens"
+	switch {
+	case hasTokens:
+		risk = "its traffic is not encrypted"
+		missing = "--https-cert"
+	case c.HTTPSCert == "":
+		missing = "--tokens and --https-cert"
+	}
+
+	return fmt.Sprintf("it listens on %s, and %s. Set %s, or --insecure if the network is trusted", c.Listen, risk,
+		missing)
+}
