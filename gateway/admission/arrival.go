@@ -25,6 +25,7 @@ type peerAddr struct {
 	state *Peer
 }
 
+// peerConn is a connection whose local address is a peerAddr.
 type peerConn struct {
 	*net.TCPConn
 	local peerAddr
@@ -43,7 +44,9 @@ func (l Listener) Accept() (net.Conn, error) {
 	}
 
 	socket, _ := tcp.SyscallConn() // fails for a nil connection only
-	return peerConn{tcp, peerAddr{tcp.LocalAddr(), &Peer{socket: socket}}}, nil
+	local := peerAddr{Addr: tcp.LocalAddr(), state: &Peer{socket: socket}}
+
+	return peerConn{TCPConn: tcp, local: local}, nil
 }
 
 // PeerOfRequest returns the connection state of a request that net/http serves. It returns nil for HTTP/2, where
@@ -89,7 +92,9 @@ func ArrivalTime(peer *Peer, wait IntakeWait, now int64) int64 {
 
 	// Asking the kernel for the arrival time (below) costs a tenth of a request's CPU time. Skip it if the request
 	// cannot have waited noticeably before it reached the Intake.
-	if last := peer.RespondedAt; last != 0 && (wait.complete || atIntake-last < int64(noticeable)) {
+	isFirst := peer.RespondedAt == 0 // the connection may have waited in the listener's backlog
+	followsClosely := atIntake-peer.RespondedAt < int64(noticeable)
+	if !isFirst && (wait.complete || followsClosely) {
 		return atIntake
 	}
 

@@ -33,11 +33,12 @@ const (
 // first: the runtime polls descriptors only when nothing else can run, or else every 10 ms, and reports them in the
 // order in which they became ready.
 type Intake struct {
-	tokens chan intakeToken
-	signal *os.File
-	from   int // requests need a token while there are at least this many goroutines
+	tokens chan intakeToken // from issueTokens
+	signal *os.File         // the pipe to issueTokens; each message is the time at which it was sent
+	from   int              // requests need a token while there are at least this many goroutines
 }
 
+// intakeToken lets one request proceed.
 type intakeToken struct {
 	first  bool  // whether this is the first token of its round
 	lagged int64 // when the runtime was last slow to poll Intake's pipe, in ns on the boot-time clock
@@ -57,19 +58,22 @@ func StartIntake(from int) (*Intake, error) {
 	return in, nil
 }
 
+// issueTokens is the loop that issues a round of tokens at the start, and another for each message on the pipe signals.
 func issueTokens(tokens chan<- intakeToken, signals *os.File) {
 	defer close(tokens) // once the pipe is closed or fails, requests no longer wait for tokens
 
 	lagged := int64(0)
-	for sent := make([]byte, 8); ; {
+	signal := make([]byte, 8) // a time, as a uint64
+	for {
 		for i := range intakeRound {
 			tokens <- intakeToken{first: i == 0, lagged: lagged}
 		}
 
-		if _, err := io.ReadFull(signals, sent); err != nil {
+		if _, err := io.ReadFull(signals, signal); err != nil {
 			return
 		}
-		if now := host.Clock(); now-int64(binary.NativeEndian.Uint64(sent)) > int64(noticeable) {
+		sentAt := int64(binary.NativeEndian.Uint64(signal))
+		if now := host.Clock(); now-sentAt > int64(noticeable) {
 			lagged = now
 		}
 	}

@@ -12,45 +12,52 @@ import (
 // lateAfter is the latency target, which a longer --deadline does not change.
 const lateAfter = int64(250 * time.Millisecond)
 
+const (
+	inboxSize  = 1 << 10 // how many messages may wait for runGate before their senders block
+	maxReplies = 2       // the most replies to one message; see arrive
+)
+
 // message is what runGate receives. All kinds share a channel, so that it sees each caller's messages in order.
 type message struct {
 	kind     messageKind
-	ticket   admit.Ticket
+	ticket   admit.Ticket    // for arrive, withdraw and finish
+	lines    int             // for askTurn and endTurn: the size of the bulk request
 	took     int64           // for finish and endTurn: how long the work ran, in ns
 	deadline int64           // for setDeadline, in ns
-	reply    chan decision   // has room for every reply, and identifies a waiter
+	reply    chan decision   // has room for every reply, and identifies a waiter; nil if the kind has no reply
 	snapshot chan admit.Gate // for inspect
 }
 
 type messageKind int
 
 const (
-	arrive   messageKind = iota // if the verdict is admit.Wait, a second one follows
-	withdraw                    // makes that second verdict admit.Expired, unless it has been sent
-	finish
-	hold
-	retry
-	inspect
-	askTurn
-	endTurn
-	setDeadline
-	askOverload
+	arrive      messageKind = iota // work wants to start; if the verdict is admit.Wait, a second one follows
+	withdraw                       // makes that second verdict admit.Expired, unless it has been sent
+	finish                         // work that was started has ended
+	hold                           // a rejection is to be delayed; the reply ends the delay
+	retry                          // the router wants to spend the retry budget
+	inspect                        // asks for a copy of the state
+	askTurn                        // a bulk request wants to begin; the reply lets it
+	endTurn                        // a bulk request has ended
+	setDeadline                    // a reload has set the deadline
+	askOverload                    // asks whether the gate is overloaded
 )
 
 // decision is the reply to a message. Its times are in ns on the boot-time clock.
 type decision struct {
-	verdict     admit.Decision
-	at, startBy int64
-	hasRoom     bool // for hold and retry
-	overloaded  bool // for arrive and askOverload
+	verdict    admit.Decision // for arrive and withdraw
+	at         int64          // when the gate decided
+	startBy    int64          // for arrive: the latest time at which the work may start
+	hasRoom    bool           // for hold and retry
+	overloaded bool           // for arrive and askOverload
 }
 
 // gateState is the state of a gate, which only runGate's goroutine may use.
 type gateState struct {
-	gate     admit.Gate
-	releases <-chan time.Time // nil while no request is held
-	turns    admit.Turns
-	turnDue  <-chan time.Time // nil while no bulk request waits
+	gate     admit.Gate       // the requests that run, are queued or are held
+	releases <-chan time.Time // ticks when held requests may be released; nil while none is held
+	turns    admit.Turns      // the bulk requests that run or wait
+	turnDue  <-chan time.Time // fires when the next of those may begin; nil unless one waits for a time
 }
 
 // runGate decides which requests run. It never waits for a caller.
@@ -101,11 +108,11 @@ func runGate(g *Gate, limits admit.Limits) {
 			m.reply <- d
 
 		case askTurn:
-			s.turns = admit.AskTurn(s.turns, m.reply, m.ticket.Cost, now)
+			s.turns = admit.AskTurn(s.turns, m.reply, m.lines, now)
 			startTurns(&s, now)
 
 		case endTurn:
-			s.turns = admit.EndTurn(s.turns, m.ticket.Cost, m.took, now)
+			s.turns = admit.EndTurn(s.turns, m.lines, m.took, now)
 			startTurns(&s, now)
 
 		case askOverload:
