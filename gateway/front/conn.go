@@ -22,23 +22,28 @@ type resumedConn struct {
 
 func (c resumedConn) Read(b []byte) (int, error) { return c.in.Read(b) }
 
+// lookahead is how many bytes of a connection's later requests must arrive before the first is examined, as in
+// net/http. It is also the most bytes of empty lines that may precede such a request.
+const lookahead = 4
+
+// history is what the front remembers about a connection's earlier requests.
+type history struct {
+	state         clientState // clientNew or clientUsed
+	afterPost     bool        // the last request was a POST
+	deadlineSetAt time.Time   // when the read deadline was last renewed; zero if it must be renewed now
+}
+
 // serveClient serves a connection's requests on the fast path. At the first request that does not qualify (see
 // readPlain), it hands the connection off to net/http.
 func serveClient(f front, conn net.Conn) {
 	in := bufio.NewReaderSize(conn, readBufferSize)
 	heads := &headCache{}
 	connState := &ConnState{in: in}
-	w := http.ResponseWriter(Writer{conn, http.Header{}, make([]byte, 0, writeBufferSize), &dateCache{}, connState})
+	w := http.ResponseWriter(Writer{Conn: conn, State: connState, header: http.Header{},
+		buffer: make([]byte, 0, writeBufferSize), dates: &dateCache{}})
 	remoteAddr := conn.RemoteAddr().String()
 
 	handedOff := false
-	handOff := func(resumed net.Conn) {
-		f.clients <- client{conn, clientHandoff}
-		_ = conn.SetDeadline(time.Time{})
-		f.handedOff <- accepted{resumed, nil}
-		handedOff = true
-	}
-
 	defer func() {
 		if cause := recover(); cause != nil {
 			f.log.Error("panic while serving a connection", "cause", cause, "stack", string(debug.Stack()))
@@ -56,71 +61,84 @@ func serveClient(f front, conn net.Conn) {
 			return
 		}
 		if secured.ConnectionState().NegotiatedProtocol == "h2" {
-			handOff(conn)
+			handOff(f, conn, conn)
+			handedOff = true
 			return
 		}
 	}
 
-	// As in net/http, wait up to readTimeout for one byte of the first request, and up to idleTimeout for four bytes of
-	// each later request.
-	state := clientNew
-	timeout := readTimeout
-	minBytes := 1
-	var deadlineSetAt time.Time
-	afterPost := false
-
-	for {
-		if now := time.Now(); now.Sub(deadlineSetAt) > deadlineSlack {
-			_ = conn.SetReadDeadline(now.Add(timeout + deadlineSlack))
-			deadlineSetAt = now
-		}
-		if host.IsClosed(f.stopping) {
-			limitWait(conn, state)
-		}
-
-		if _, err := in.Peek(minBytes); err != nil {
-			return
-		}
-		if afterPost {
-			skipEmptyLines(in)
-		}
-
+	past := history{state: clientNew}
+	for awaitRequest(conn, in, &past, f.stopping) {
+		// Read the request.
 		request, buffered := readPlain(conn, in, heads)
 		if request == nil {
-			handOff(resumedConn{conn, io.MultiReader(bytes.NewReader(buffered), conn)})
+			handOff(f, conn, resumedConn{Conn: conn, in: io.MultiReader(bytes.NewReader(buffered), conn)})
+			handedOff = true
 			return
 		}
-
-		pipelined := in.Buffered() - int(request.ContentLength)
 		request.RemoteAddr = remoteAddr
-		afterPost = request.Method == http.MethodPost
+		past.afterPost = request.Method == http.MethodPost
+		pipelinedBytes := in.Buffered() - int(request.ContentLength) // the whole body is buffered
 
+		// Serve it, and skip any part of the body that the handler did not read.
 		f.handler.ServeHTTP(w, request)
 		if request.ContentLength > 0 { // otherwise Prolong may have buffered the next request
-			_, _ = in.Discard(in.Buffered() - pipelined) // skip any part of the body that the handler did not read
+			_, _ = in.Discard(in.Buffered() - pipelinedBytes)
 		}
-
 		if IsLast(w.Header()) { // after "Connection: close", execute no more requests (RFC 9112, section 9.6)
 			discardPipelined(conn, in)
 			return
 		}
+
+		// Prepare for the next one.
 		clear(w.Header())
 		yieldIfQuick(connState)
-
-		if state == clientNew {
-			state = clientUsed
-			f.clients <- client{conn, state}
-			timeout = idleTimeout
-			minBytes = 4
-			deadlineSetAt = time.Time{}
+		if past.state == clientNew {
+			past.state = clientUsed
+			past.deadlineSetAt = time.Time{} // a longer timeout applies from now on
+			f.clients <- client{conn, clientUsed}
 		}
 	}
 }
 
-// skipEmptyLines drops the line ends that some clients send after the body of a POST (RFC 9112, section 2.2). Like
-// net/http, it drops at most four bytes.
+// handOff passes a connection to net/http, which will read from resumed.
+func handOff(f front, conn, resumed net.Conn) {
+	f.clients <- client{conn, clientHandoff} // first, so that trackClients sets no further deadline
+	_ = conn.SetDeadline(time.Time{})
+	f.handedOff <- accepted{conn: resumed}
+}
+
+// awaitRequest waits for the beginning of a connection's next request. It reports false if the connection has ended or
+// timed out. The timeouts are those of net/http.
+func awaitRequest(conn net.Conn, in *bufio.Reader, past *history, stopping chan struct{}) bool {
+	timeout := idleTimeout
+	minBytes := lookahead
+	if past.state == clientNew {
+		timeout = readTimeout
+		minBytes = 1
+	}
+
+	if now := time.Now(); now.Sub(past.deadlineSetAt) > deadlineSlack {
+		_ = conn.SetReadDeadline(now.Add(timeout + deadlineSlack))
+		past.deadlineSetAt = now
+	}
+	if host.IsClosed(stopping) { // the deadline above may have replaced the short one that trackClients has set
+		limitWait(conn, past.state)
+	}
+
+	if _, err := in.Peek(minBytes); err != nil {
+		return false
+	}
+	if past.afterPost {
+		skipEmptyLines(in)
+	}
+
+	return true
+}
+
+// skipEmptyLines drops the line ends that some clients send after the body of a POST (RFC 9112, section 2.2).
 func skipEmptyLines(in *bufio.Reader) {
-	next, _ := in.Peek(4)
+	next, _ := in.Peek(lookahead)
 	_, _ = in.Discard(len(next) - len(bytes.TrimLeft(next, "\r\n")))
 }
 

@@ -33,15 +33,22 @@ var builtinCodes = map[int]string{
 	http.StatusHTTPVersionNotSupported:     api.CodeUnsupportedVersion,
 }
 
+// statusDigits is the length of an HTTP status.
+const statusDigits = 3
+
 // parseBuiltinResponse reports whether b is one of net/http's own error responses, and returns its status and a
-// description.
+// description. Such a response is a status line, builtinHeaders, and a body such as "400 Bad Request: invalid header
+// name", of which the part after the colon may be missing.
 func parseBuiltinResponse(b []byte) (status int, detail string, ok bool) {
 	line, found := bytes.CutPrefix(b, []byte("HTTP/1.1 "))
-	if !found || len(line) < 3 || line[0] != '4' && line[0] != '5' {
+	if !found || len(line) < statusDigits {
+		return 0, "", false
+	}
+	if isError := line[0] == '4' || line[0] == '5'; !isError {
 		return 0, "", false
 	}
 
-	status, err := strconv.Atoi(string(line[:3]))
+	status, err := strconv.Atoi(string(line[:statusDigits]))
 	if err != nil {
 		return 0, "", false
 	}
@@ -49,9 +56,9 @@ func parseBuiltinResponse(b []byte) (status int, detail string, ok bool) {
 		return status, "the Expect header must be 100-continue or absent", true
 	}
 
-	end := max(bytes.IndexByte(line, '\r'), 0)
-	rest, ok := bytes.CutPrefix(line[end:], []byte(builtinHeaders))
-	text := strings.TrimPrefix(string(rest), fmt.Sprintf("%d %s", status, http.StatusText(status)))
+	lineEnd := max(bytes.IndexByte(line, '\r'), 0)
+	body, ok := bytes.CutPrefix(line[lineEnd:], []byte(builtinHeaders))
+	text := strings.TrimPrefix(string(body), fmt.Sprintf("%d %s", status, http.StatusText(status)))
 	text = strings.TrimPrefix(text, ": ")
 
 	switch {

@@ -21,26 +21,10 @@ const headEnd = "\r\n\r\n"
 // PartialTimeout for the rest of the headers, and as long again for the body. For any other request it returns nil and
 // the bytes read so far, for net/http to serve.
 func readPlain(conn net.Conn, in *bufio.Reader, heads *headCache) (request *http.Request, buffered []byte) {
-	hasPrefix := false
-	end := -1
-
-	for waited := false; ; waited = true {
-		buffered, _ = in.Peek(in.Buffered())
-		for _, prefix := range plainPrefixes {
-			hasPrefix = hasPrefix || bytes.HasPrefix(buffered, []byte(prefix))
-		}
-
-		end = bytes.Index(buffered, []byte(headEnd))
-		if end >= 0 || !hasPrefix || waited || len(buffered) == readBufferSize {
-			break
-		}
-		_, _ = peekBriefly(conn, in, len(buffered)+1)
-	}
-	if !hasPrefix || end < 0 {
+	buffered, head := peekHead(conn, in)
+	if head == nil {
 		return nil, bytes.Clone(buffered)
 	}
-
-	head := buffered[:end+len(headEnd)]
 	if r := readCached(heads, in, head); r != nil {
 		return r, nil
 	}
@@ -58,6 +42,7 @@ func readPlain(conn net.Conn, in *bufio.Reader, heads *headCache) (request *http
 		cacheHead(heads, r)
 	}
 
+	// Wait for the body. That refills the buffer, so first copy the bytes that net/http would need.
 	if have := in.Buffered(); have < int(r.ContentLength) {
 		buffered = bytes.Clone(buffered)
 		body, err := peekBriefly(conn, in, int(r.ContentLength))
@@ -67,6 +52,37 @@ func readPlain(conn net.Conn, in *bufio.Reader, heads *headCache) (request *http
 	}
 
 	return r, nil
+}
+
+// peekHead returns the buffered bytes and, as a part of them, the next request's head (request line and headers). head
+// is nil unless the request begins like a plain one, and its head is complete after at most one more read.
+func peekHead(conn net.Conn, in *bufio.Reader) (buffered, head []byte) {
+	buffered, _ = in.Peek(in.Buffered())
+	if !hasPlainPrefix(buffered) {
+		return buffered, nil
+	}
+
+	end := bytes.Index(buffered, []byte(headEnd))
+	if end < 0 && len(buffered) < readBufferSize {
+		_, _ = peekBriefly(conn, in, len(buffered)+1)
+		buffered, _ = in.Peek(in.Buffered())
+		end = bytes.Index(buffered, []byte(headEnd))
+	}
+	if end < 0 {
+		return buffered, nil
+	}
+
+	return buffered, buffered[:end+len(headEnd)]
+}
+
+func hasPlainPrefix(request []byte) bool {
+	for _, prefix := range plainPrefixes {
+		if bytes.HasPrefix(request, []byte(prefix)) {
+			return true
+		}
+	}
+
+	return false
 }
 
 // peekBriefly waits up to PartialTimeout for n bytes to be buffered.
@@ -86,30 +102,52 @@ var specialHeaders = [...]string{"Expect", "Upgrade", "Origin"}
 // reject or that affect the connection. It also excludes a missing or unexpected body, and the change feed, whose
 // response is streamed.
 func isPlain(r *http.Request) bool {
+	staysOpen := r.ProtoMajor == 1 && r.ProtoMinor == 1 && !r.Close
+	hasUsualHost := r.Host != "" && !hasUnusualChar(r.Host)
+	if !staysOpen || !hasUsualHost || api.IsFeedPath(r.URL.Path) {
+		return false
+	}
+
 	needsBody := r.Method != http.MethodGet && r.Method != http.MethodDelete
-	plain := r.ProtoMajor == 1 && r.ProtoMinor == 1 && !r.Close && r.Host != "" && !hasUnusualChar(r.Host) &&
-		r.ContentLength < readBufferSize && needsBody == (r.ContentLength > 0) // a chunked body has length -1
-	plain = plain && !api.IsFeedPath(r.URL.Path)
+	hasSizedBody := r.ContentLength > 0 // a chunked body has length -1
+	if needsBody != hasSizedBody || r.ContentLength >= readBufferSize {
+		return false
+	}
 
 	for _, name := range specialHeaders {
-		plain = plain && r.Header[name] == nil
+		if r.Header[name] != nil {
+			return false
+		}
 	}
 	for name := range r.Header {
-		plain = plain && !hasUnusualChar(name)
+		if hasUnusualChar(name) {
+			return false
+		}
 	}
 
-	return plain
+	return true
 }
 
 // hasUnusualChar reports whether a host or header name has a character that such names rarely contain.
 func hasUnusualChar(name string) bool {
 	for i := range len(name) {
-		c := name[i]
-		isLetter := c|0x20 >= 'a' && c|0x20 <= 'z'
-		if !isLetter && (c < '0' || c > ':') && c != '-' && c != '_' && c != '.' && c != '[' && c != ']' {
-			return true
+		switch c := name[i]; c {
+		case '-', '_', '.', ':', '[', ']':
+		default:
+			if !isAlphanumeric(rune(c)) {
+				return true
+			}
 		}
 	}
 
 	return false
+}
+
+// isAlphanumeric reports whether c is an ASCII letter or digit.
+func isAlphanumeric(c rune) bool {
+	isLower := c >= 'a' && c <= 'z'
+	isUpper := c >= 'A' && c <= 'Z'
+	isDigit := c >= '0' && c <= '9'
+
+	return isLower || isUpper || isDigit
 }

@@ -24,21 +24,25 @@ func WriteResponse(w http.ResponseWriter, status int, names, values []string, bo
 	}
 
 	now := time.Now()
-	if s := client.dates; s.unix != now.Unix() {
-		s.unix = now.Unix()
-		s.date = now.UTC().AppendFormat(s.date[:0], http.TimeFormat)
+	if dates := client.dates; dates.unix != now.Unix() {
+		dates.unix = now.Unix()
+		dates.date = now.UTC().AppendFormat(dates.date[:0], http.TimeFormat)
 		_ = client.SetWriteDeadline(now.Add(WriteTimeout))
 	}
 
-	b := strconv.AppendInt(append(client.buffer, "HTTP/1.1 "...), int64(status), 10)
-	b = append(append(b, ' '), http.StatusText(status)...)
-	b = append(append(b, "\r\nDate: "...), client.dates.date...)
-	for i, v := range values {
-		if v != "" {
-			b = append(append(append(append(b, "\r\n"...), names[i]...), ": "...), v...)
+	b := append(client.buffer, "HTTP/1.1 "...)
+	b = strconv.AppendInt(b, int64(status), 10)
+	b = append(b, ' ')
+	b = append(b, http.StatusText(status)...)
+	b = append(b, "\r\nDate: "...)
+	b = append(b, client.dates.date...)
+	for i, value := range values {
+		if value != "" {
+			b = append(append(b, "\r\n"...), names[i]...)
+			b = append(append(b, ": "...), value...)
 		}
 	}
-	b = append(b, "\r\n\r\n"...)
+	b = append(b, headEnd...)
 
 	if headOnly {
 		// The caller will change the write deadline. Clear the cached date, so that the next response sets the deadline
@@ -56,12 +60,15 @@ func WriteResponse(w http.ResponseWriter, status int, names, values []string, bo
 // setHeaders sets the headers that have a value. h retains the values slice.
 func setHeaders(h http.Header, names, values []string) {
 	for i, name := range names {
-		if values[i] != "" {
-			h[name] = values[i : i+1 : i+1]
+		if values[i] == "" {
+			continue
 		}
-		if i > 0 && values[i] != "" && names[i-1] == name { // a repeated header
-			h[name] = values[i-1 : i+1 : i+1]
+
+		first := i
+		if isRepeated := i > 0 && names[i-1] == name; isRepeated {
+			first = i - 1
 		}
+		h[name] = slices.Clip(values[first : i+1]) // clipped, so that adding a value cannot overwrite the next header
 	}
 }
 
@@ -79,13 +86,13 @@ type ConnState struct {
 	Workspace any  // memory that the handler reuses between requests; nil at the first request
 	Quick     bool // set by the handler if the last request was served quickly; see yieldIfQuick
 
-	in *bufio.Reader
+	in *bufio.Reader // for Prolong
 }
 
 // dateCache holds a connection's last Date header. WriteResponse renews the write deadline only when the date changes,
 // that is, at most once a second.
 type dateCache struct {
-	unix int64
+	unix int64 // the second that date shows; 0 makes the next response renew the deadline
 	date []byte
 }
 

@@ -3,8 +3,6 @@ package front
 import (
 	"context"
 	"crypto/tls"
-	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -12,14 +10,25 @@ import (
 	"syscall"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/metrics"
 	"tandem/internal/host"
+)
+
+// maxHeaderBytes limits a request's headers; net/http allows 4 KiB more than this.
+const maxHeaderBytes = 16 << 10
+
+const (
+	readTimeout  = 10 * time.Second // the time allowed for a request to arrive completely
+	WriteTimeout = 15 * time.Second // the time allowed for the client to read a response
+	idleTimeout  = 2 * time.Minute  // the time allowed between two requests on a connection
 )
 
 // ShutdownTimeout limits the wait for requests in flight after the drain period. It exceeds readTimeout, so that a
 // request whose body is still arriving can finish.
 const ShutdownTimeout = readTimeout + 2*time.Second
+
+// shutdownPoll is how often Shutdown checks whether the connections have ended.
+const shutdownPoll = 5 * time.Millisecond
 
 // Server is a running front and its net/http server.
 type Server struct {
@@ -100,7 +109,8 @@ func Shutdown(s Server) bool {
 
 	// net/http's Shutdown drops a request whose headers it has not read yet. So wait until all HTTP/1 connections have
 	// ended, and only then call Shutdown, to end the HTTP/2 connections.
-	for open := make(chan int, 1); ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+	open := make(chan int, 1)
+	for ; ctx.Err() == nil; time.Sleep(shutdownPoll) {
 		s.server.SetKeepAlivesEnabled(false) // also closes the connections that have become idle
 		s.openQueries <- open
 		if <-open == 0 {
@@ -124,74 +134,16 @@ func Drain(draining chan<- struct{}, period time.Duration, first os.Signal, sign
 
 // NewHTTPServer returns a server with a timeout on everything that a client can make it wait for.
 func NewHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
-	return &http.Server{Handler: Linger(AllowHalfClose(handler)), ConnContext: withConn,
-		ReadHeaderTimeout: readTimeout, ReadTimeout: readTimeout, WriteTimeout: WriteTimeout,
-		IdleTimeout:    idleTimeout,
-		MaxHeaderBytes: maxHeaderBytes, DisableGeneralOptionsHandler: true,
-		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug)}
-}
+	return &http.Server{
+		Handler:           Linger(AllowHalfClose(handler)),
+		ConnContext:       withConn,
+		ReadHeaderTimeout: readTimeout,
+		ReadTimeout:       readTimeout,
+		WriteTimeout:      WriteTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 
-// connKey is the key of a request's connection in its context.
-type connKey struct{}
-
-func withConn(ctx context.Context, conn net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, conn)
-}
-
-// Linger is middleware that discards the unread body of a connection's last request. Otherwise net/http would close the
-// connection immediately, body data that arrived later would cause a TCP reset, and the client could lose the response
-// (RFC 9112, section 9.6). Many clients do not even read before they have sent everything. On persistent connections
-// net/http drains the body itself, and HTTP/2 ends only the stream.
-func Linger(handler http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		began := time.Now()
-		handler.ServeHTTP(w, r)
-
-		isLast := r.Close || IsLast(w.Header())
-		if !isLast || r.ContentLength == 0 || r.ProtoMajor > 1 {
-			return
-		}
-
-		control := http.NewResponseController(w)
-		_ = control.Flush() // fails only if the client is gone
-		err := discard(r.Body, control, began)
-
-		// From Go 1.27, net/http closes a body that it has not asked for with "100 Continue". But a client may send
-		// that body without waiting (RFC 9110, section 10.1.1).
-		conn, hasConn := r.Context().Value(connKey{}).(net.Conn)
-		if hasConn && errors.Is(err, http.ErrBodyReadAfterClose) {
-			_ = discard(conn, conn, began)
-		}
-	})
-}
-
-// The limits of discard, besides readTimeout.
-const (
-	maxLingerBytes = 16 * api.MaxBatchBytes
-	maxLingerPause = time.Second
-)
-
-// discard reads the rest of a request that has had its response, for as long as the client keeps sending. It returns
-// the error that ended the reading, if any.
-func discard(rest io.Reader, conn interface{ SetReadDeadline(time.Time) error }, began time.Time) error {
-	buffer := make([]byte, 16<<10)
-	for read := 0; read < maxLingerBytes; {
-		_ = conn.SetReadDeadline(time.Now().Add(min(maxLingerPause, readTimeout-time.Since(began))))
-		n, err := rest.Read(buffer)
-		if err != nil {
-			return err
-		}
-		read += n
+		DisableGeneralOptionsHandler: true, // the handler also gets "OPTIONS *"
 	}
-
-	return nil
 }
-
-// maxHeaderBytes limits a request's headers; net/http allows 4 KiB more than this.
-const maxHeaderBytes = 16 << 10
-
-const (
-	readTimeout  = 10 * time.Second // the time allowed for a request to arrive completely
-	WriteTimeout = 15 * time.Second // the time allowed for the client to read a response
-	idleTimeout  = 2 * time.Minute  // the time allowed between two requests on a connection
-)

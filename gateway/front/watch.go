@@ -40,7 +40,10 @@ func Prolong(w http.ResponseWriter, r *http.Request, by time.Duration) (gone <-c
 		return r.Context().Done(), func() {}
 	}
 
-	closed, ended := make(chan struct{}), make(chan struct{})
+	// Nothing reads a connection on the fast path while its handler runs. So watch it with a read of its own, which
+	// stop interrupts by expiring the read deadline.
+	closed := make(chan struct{}) // the client has closed its side
+	ended := make(chan struct{})  // the read has returned
 	_ = client.SetReadDeadline(time.Time{})
 	watch := time.AfterFunc(HalfCloseGrace, func() {
 		defer close(ended)
