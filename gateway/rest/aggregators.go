@@ -21,6 +21,7 @@ func preferAggregator(fromShard handler) handler {
 			return fromShard(service, c)
 		}
 
+		// Ask the aggregator.
 		s, _ := shard.ShardOf(service.Router.Layout, c.pathID)
 		aggregator := &service.Aggregators[s%len(service.Aggregators)]
 		deadline := c.start + int64(service.Config.Deadline)
@@ -33,26 +34,29 @@ func preferAggregator(fromShard handler) handler {
 		}
 		attemptEnd := min(asked+int64(service.Router.Config.Try), deadline)
 		reply, pending := awaitReply(pending, attemptEnd)
-
-		if preferred, _ := judgeReply(service, reply, asked); !preferred {
-			resp := fromShard(service, c)
-			failed := resp.status >= http.StatusInternalServerError
-			if failed && pending != nil {
-				reply, _ = awaitReply(pending, deadline)
-			}
-
-			if !failed && mayForward {
-				aggregator.Bypassed.Inc()
-			}
-			if !failed {
-				resp.readFrom = api.ReadFromShard
-			}
-			// Even a failed read may have brought new private attributes.
-			if _, allowed := judgeReply(service, reply, asked); !failed || !allowed {
-				return resp
-			}
+		if preferred, _ := judgeReply(service, reply, asked); preferred {
+			aggregator.Served.Inc()
+			return replyResponse(c.pathID, reply, aggregator.ReadFrom)
 		}
 
+		// Read from the shard instead.
+		resp := fromShard(service, c)
+		if resp.status < http.StatusInternalServerError {
+			if mayForward {
+				aggregator.Bypassed.Inc()
+			}
+			resp.readFrom = api.ReadFromShard
+			return resp
+		}
+
+		// That has failed, so settle for a late or stale reply. Judge it again, because even a failed read may have
+		// brought new private attributes.
+		if pending != nil {
+			reply, _ = awaitReply(pending, deadline)
+		}
+		if _, allowed := judgeReply(service, reply, asked); !allowed {
+			return resp
+		}
 		aggregator.Served.Inc()
 
 		return replyResponse(c.pathID, reply, aggregator.ReadFrom)
@@ -64,7 +68,7 @@ func preferAggregator(fromShard handler) handler {
 // missed a new private attribute (rule R86). A cluster that had none takes that risk, so that reads outlast all nodes.
 func judgeReply(service *Service, reply forward.Reply, asked int64) (preferred, allowed bool) {
 	leased := router.HasLease(service.Router, asked)
-	set := service.Router.Views.Load()
+	set := service.Router.Views.Load() // after HasLease, so that it is at least as recent as the lease
 	if !reply.Usable() || !forward.Hides(reply, set.Private) {
 		return false, false
 	}

@@ -76,6 +76,7 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 			return
 		}
 
+		// Judge the token. A decision without a status allows the request.
 		var token auth.Token
 		decision := missingToken
 		secret, present, isBasic := auth.ParseHeader(r.Header.Get("Authorization"))
@@ -90,6 +91,7 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 			decision = crossOriginWrite
 		}
 
+		// Pass an allowed request on, with its token.
 		if decision.Status == 0 {
 			r = r.WithContext(context.WithValue(r.Context(), tokenKey{}, token))
 			if token.Waited {
@@ -105,6 +107,7 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 			return
 		}
 
+		// Reject any other.
 		code := api.CodeForbidden
 		if decision.Status == http.StatusUnauthorized {
 			code = api.CodeUnauthenticated

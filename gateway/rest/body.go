@@ -52,6 +52,7 @@ func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 		err = nil
 	}
 
+	// Read the rest of a large body, again up to one byte past the limit.
 	if err == nil && body.Len() > api.SmallBodyBytes {
 		if limits.large != nil {
 			select {
@@ -77,12 +78,16 @@ func readBody(limits bodyLimits, r *http.Request) ([]byte, *response) {
 		return nil, bodyProblem(r, api.CodeBodyTooLarge, detail)
 	}
 
-	text := body.Bytes()
+	return withoutByteOrderMark(body.Bytes())
+}
+
+// withoutByteOrderMark blanks out the byte order mark of UTF-8 in a body, and rejects a body with that of UTF-16.
+func withoutByteOrderMark(text []byte) ([]byte, *response) {
 	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
 		return nil, newProblem(api.CodeMalformed, "expected a body in UTF-8, found the byte order mark of UTF-16")
 	}
 	if bytes.HasPrefix(text, []byte(byteOrderMark)) {
-		copy(text, "   ") // replace the byte order mark with spaces, so that byte offsets in errors stay correct
+		copy(text, "   ") // spaces instead of nothing, so that byte offsets in errors stay correct
 	}
 
 	return text, nil

@@ -20,8 +20,8 @@ import (
 // (--buffered-mb). Small responses have their own budget, which slow readers of long responses cannot exhaust.
 
 const (
-	maxSmallResponse = 256 << 10
-	writeChunkBytes  = 64 << 10
+	maxSmallResponse = 256 << 10   // in bytes
+	writeChunkBytes  = 64 << 10    // a long body is written in parts of this size, each with its own deadline
 	writeGracePeriod = time.Second // extra time for a client to read, beyond what --slow-kb allows
 )
 
@@ -44,7 +44,7 @@ func newBufferBudget(m metrics.Metrics, size string, limit int) *bufferBudget {
 }
 
 // longBudgetBytes returns the budget for responses above maxSmallResponse: three quarters of the total.
-func longBudgetBytes(config Config) int { return config.UnreadMB << 20 / 4 * 3 }
+func longBudgetBytes(config Config) int { return (config.UnreadMB << 20) / 4 * 3 }
 
 // reserveBy returns until when a response that is already in memory may wait for reserve. It gets no patience, during
 // which such responses would pile up outside the budget.

@@ -21,13 +21,6 @@ const maxRateEntries = 1 << 16
 // its address freely (RFC 4291).
 const ipv6ClientBits = 64
 
-// clientConnections are the open connections of one client. Behind a trusted proxy, each request in flight counts as a
-// connection.
-type clientConnections struct {
-	regular int              // number of connections within --client-connections
-	excess  []netip.AddrPort // remote addresses of the connections beyond that limit, oldest first
-}
-
 // clientMessage tells runClientLimits what a client does.
 type clientMessage struct {
 	event    clientEvent
@@ -38,9 +31,9 @@ type clientMessage struct {
 type clientEvent int
 
 const (
-	clientConnects clientEvent = iota
-	clientRequests
-	clientLeaves // a connection has closed, or a counted request from a trusted proxy has finished
+	clientConnects clientEvent = iota // a connection has been accepted
+	clientRequests                    // a request has arrived
+	clientLeaves                      // a connection has closed, or a counted request from a trusted proxy has finished
 )
 
 // clientLimit names the limit that a client exceeds, as the metrics label it. It is "" if there is none.
@@ -81,8 +74,10 @@ func runClientLimits(config Config, messages <-chan clientMessage) {
 		}
 
 		if m.event == clientRequests && exceeded == "" && config.ClientRate > 0 {
-			due, _ := buckets.Get(client)
-			due, wait := pace(due, int64(time.Since(started)), int64(time.Second)/int64(config.ClientRate), burst)
+			now := int64(time.Since(started))
+			interval := int64(time.Second) / int64(config.ClientRate)
+			due, _ := buckets.Get(client) // 0 for a new client, whose bucket is thus full
+			due, wait := pace(due, now, interval, burst)
 			buckets.Add(client, due)
 			if wait > 0 {
 				exceeded = requestLimit
@@ -138,10 +133,11 @@ func LimitRequests(service *Service, next http.Handler) http.Handler {
 
 		remote := parseRemoteAddr(r.RemoteAddr)
 		exceeded := replyChannel(w)
-		service.clients <- clientMessage{clientRequests, remote, exceeded}
+		service.clients <- clientMessage{event: clientRequests, remote: remote, exceeded: exceeded}
 		limit := <-exceeded
 		isExcess := limit == connectionLimit
-		if config.ClientConnections > 0 && isForwarded(remote) && !isExcess {
+		countsAsConnection := config.ClientConnections > 0 && isForwarded(remote)
+		if countsAsConnection && !isExcess {
 			defer removeConnection(service, remote)
 		}
 		if limit == "" {
@@ -159,7 +155,8 @@ func LimitRequests(service *Service, next http.Handler) http.Handler {
 
 		id := publicRequestID(r, uuid.New())
 		resp := problem(api.CodeClientLimit, detail)
-		resp.closeConn = isExcess && !isForwarded(remote) || r.ContentLength != 0
+		isExcessConn := isExcess && !isForwarded(remote) // a proxy's connection also serves other clients
+		resp.closeConn = isExcessConn || r.ContentLength != 0
 		writeResponse(w, id, &resp)
 		auditRejected(service.Audit, newAuditEntry(r, "", id, &resp))
 	})

@@ -37,9 +37,10 @@ func (l limitedListener) Accept() (net.Conn, error) {
 			return conn, nil
 		}
 		exceeded := make(chan clientLimit, 1)
-		l.service.clients <- clientMessage{clientConnects, remote, exceeded}
+		l.service.clients <- clientMessage{event: clientConnects, remote: remote, exceeded: exceeded}
 		if <-exceeded == "" {
-			return &countedConn{conn, sync.OnceFunc(func() { removeConnection(l.service, remote) })}, nil
+			uncount := sync.OnceFunc(func() { removeConnection(l.service, remote) })
+			return &countedConn{Conn: conn, uncount: uncount}, nil
 		}
 
 		l.service.Metrics.Limited.WithLabelValues(string(connectionLimit)).Inc()
@@ -64,19 +65,33 @@ func removeConnection(service *Service, remote netip.AddrPort) {
 	service.clients <- clientMessage{event: clientLeaves, remote: remote}
 }
 
+// clientConnections are the open connections of one client. Behind a trusted proxy, each request in flight counts as a
+// connection.
+type clientConnections struct {
+	regular int              // number of connections within --client-connections
+	excess  []netip.AddrPort // remote addresses of the connections beyond that limit, oldest first
+}
+
 // countConnection applies a message to its client's connections. It returns connectionLimit if the new connection or
 // request must be rejected.
 func countConnection(conns clientConnections, m clientMessage, limit int) (clientConnections, clientLimit) {
-	switch i := slices.Index(conns.excess, m.remote); {
-	case m.event == clientLeaves && len(conns.excess) == 0:
-		conns.regular--
+	excessIndex := slices.Index(conns.excess, m.remote)
+	isExcess := excessIndex >= 0
+
+	switch {
+	case m.event == clientLeaves && isExcess:
+		conns.excess = slices.Delete(conns.excess, excessIndex, excessIndex+1)
+	case m.event == clientLeaves && len(conns.excess) > 0: // the oldest excess connection becomes a regular one
+		conns.excess = slices.Delete(conns.excess, 0, 1)
 	case m.event == clientLeaves:
-		i = max(i, 0) // if a regular connection leaves, the oldest excess one takes its place
-		conns.excess = slices.Delete(conns.excess, i, i+1)
+		conns.regular--
+
 	case m.event == clientRequests && !isForwarded(m.remote): // its connection is already counted
-		if i >= 0 {
+		if isExcess {
 			return conns, connectionLimit
 		}
+
+	// What remains is a new connection, or a request through a proxy. Only the former may exceed the limit.
 	case conns.regular < limit:
 		conns.regular++
 	case m.event == clientConnects && len(conns.excess) < maxExcessConnections:

@@ -29,9 +29,9 @@ type endpoint struct {
 	readsBody    bool // the handler reads the body, and only then starts the deadline and checks the stamp
 	hasResource  bool // false for OPTIONS, and for unknown paths and methods
 	spansShards  bool // a list or a count, whose handler reports invalid parameters together with invalid values
-	takesInclude bool
+	takesInclude bool // the route has the query parameter include
 
-	durations, nodesTouched prometheus.Observer
+	durations, nodesTouched prometheus.Observer        // histograms of the finished requests
 	requests                map[int]prometheus.Counter // by status
 }
 
@@ -89,6 +89,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 			conditions, invalid = parsePreconditions(r.Header, maxReadTags)
 		}
 
+		// Handle it.
 		var resp response
 		if invalid != nil {
 			resp = *invalid
@@ -125,7 +126,8 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 				Status: recordedStatus(&resp), NodesTouched: resp.nodesTouched, Detail: resp.detail, Timing: resp.timing})
 		}
 
-		if resp.reservation != nil { // writeResponse has sent only the head
+		// If the body has a reservation, writeResponse has sent only the head.
+		if resp.reservation != nil {
 			defer release(resp.reservation)
 			if err := writePaced(w, resp.body, service.Config.SlowKB); err != nil {
 				service.Metrics.SlowClients.Inc()

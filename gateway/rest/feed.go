@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"fmt"
 	"math/bits"
 	"math/rand/v2"
 	"net/http"
@@ -32,6 +31,7 @@ var endingCodes = map[feed.Ending]string{feed.Gap: api.CodeFeedGap, feed.Unavail
 // must keep up with the writes that were admitted.
 func feedHandler(service *Service) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		// Check the request.
 		set := router.AwaitStart(service.Router)
 		include, badInclude := api.ParseInclude(r.URL.Query())
 		include.TagSuffix = shard.TagSuffix(set.Cluster)
@@ -50,22 +50,15 @@ func feedHandler(service *Service) http.HandlerFunc {
 			failFeed(&out, api.CodeUnavailable, "the gateway has not connected to the cluster yet", nil)
 			return
 		}
+		setFeedHeaders(w.Header(), set)
 
-		w.Header().Set("Content-Type", api.NDJSON)
-		w.Header().Set("Cache-Control", "no-store, no-transform")
-		w.Header().Set("X-Accel-Buffering", "no") // otherwise nginx holds lines back until its buffer is full
-		w.Header().Set(api.ShardsHeader, strconv.Itoa(len(set.Views)))
-		w.Header().Set(api.IncarnationHeader, uuid.UUID(set.Cluster).String())
-
-		opening := feedMessage{caller: feedCaller(r), fits: make(chan bool, 1)}
-		service.feeds <- opening
-		if !<-opening.fits {
-			detail := fmt.Sprintf("too many change feeds: this gateway serves %d, and %d more for callers with fewer "+
-				"than %d", sharedFeeds, maxFeeds-sharedFeeds, fewFeeds)
-			failFeed(&out, api.CodeOverloaded, detail, nil)
+		// Count the feed against its limits.
+		caller := feedCaller(r)
+		if !takeFeedSlot(service, caller) {
+			failFeed(&out, api.CodeOverloaded, tooManyFeeds, nil)
 			return
 		}
-		defer func() { service.feeds <- feedMessage{caller: opening.caller} }()
+		defer releaseFeedSlot(service, caller)
 		service.Metrics.Feeds.Inc()
 		defer service.Metrics.Feeds.Dec()
 
@@ -80,31 +73,28 @@ func feedHandler(service *Service) http.HandlerFunc {
 
 		options.Turn = rand.IntN(len(set.Views))
 		state := feed.Open(token, options)
+		var e feed.Event   // carries the result of each read to the next step
 		var queried uint64 // a bit mask of the nodes queried before the response headers are sent
 
-		for e := (feed.Event{}); ; {
-			set = service.Router.Views.Load()
-			e.Now, e.Wall = host.Clock(), time.Now().UnixMilli()
-			e.Incarnation, e.Views = set.Cluster, set.Views
-			e.Slack = 2 * int64(router.Slack(set.Nodes)) // so a feed gives up after at most 5 s
-			e.Backlog = isWriting(&out)
-
+		for {
+			// Take a step, and send its lines.
+			observeFeed(&e, service.Router.Views.Load(), &out)
 			var fx feed.Effects
 			state, fx = feed.Step(state, &e)
 			e = feed.Event{}
-
 			if err := writeFeedLines(&out, fx.Lines); err != nil {
-				endFeed(&out, "client")
+				endFeed(&out, endedByClient)
 				return
 			}
 
+			// Do what the step asks for next.
 			switch {
 			case fx.End == feed.CaughtUp, out.started && r.Method == http.MethodHead:
 				if err := finishFeed(&out); err != nil {
-					endFeed(&out, "client")
+					endFeed(&out, endedByClient)
 					return
 				}
-				endFeed(&out, "caught_up")
+				endFeed(&out, endedCaughtUp)
 				return
 			case fx.End != 0:
 				failFeed(&out, endingCodes[fx.End], fx.Reason, nil)
@@ -125,9 +115,10 @@ func feedHandler(service *Service) http.HandlerFunc {
 				<-service.feedReads
 			}
 
+			// Stop if the client is gone, its token has become invalid, or the gateway shuts down.
 			select {
-			case <-r.Context().Done(): // the client is gone, or its token has become invalid
-				endFeed(&out, "client")
+			case <-r.Context().Done():
+				endFeed(&out, endedByClient)
 				return
 			case <-service.Draining:
 				failFeed(&out, api.CodeUnavailable, "this gateway is shutting down; resume at another gateway", nil)
@@ -136,6 +127,25 @@ func feedHandler(service *Service) http.HandlerFunc {
 			}
 		}
 	}
+}
+
+// setFeedHeaders sets the headers of a feed's response.
+func setFeedHeaders(h http.Header, set *router.ViewSet) {
+	h.Set("Content-Type", api.NDJSON)
+	h.Set("Cache-Control", "no-store, no-transform")
+	h.Set("X-Accel-Buffering", "no") // otherwise nginx holds lines back until its buffer is full
+	h.Set(api.ShardsHeader, strconv.Itoa(len(set.Views)))
+	h.Set(api.IncarnationHeader, uuid.UUID(set.Cluster).String())
+}
+
+// observeFeed adds the current time, and the state of the cluster and the client, to a feed's next event.
+func observeFeed(e *feed.Event, set *router.ViewSet, out *feedWriter) {
+	e.Now = host.Clock()
+	e.Wall = time.Now().UnixMilli()
+	e.Incarnation = set.Cluster
+	e.Views = set.Views
+	e.Slack = 2 * int64(router.Slack(set.Nodes)) // so a feed gives up after at most 5 s
+	e.Backlog = isWriting(out)
 }
 
 // nodesOf returns the nodes that queries go to, as a bit mask.

@@ -273,7 +273,7 @@ func TestFeedReadsWritesWhileItsClientIsBlocked(t *testing.T) {
 	next := r.followFeed("")
 	first := next(hasOp(api.OpCopy)).User.ID
 	lines := func(kind string) float64 { return r.metric(`tandem_feed_lines_total{kind="` + kind + `"} `) }
-	for copied := -1.0; copied != lines("copy"); time.Sleep(3 * feedPatience) {
+	for copied := -1.0; copied != lines("copy"); time.Sleep(3 * maxFlushWait) {
 		copied = lines("copy")
 	}
 

@@ -1,6 +1,9 @@
 package rest
 
-import "net/http"
+import (
+	"fmt"
+	"net/http"
+)
 
 // Any caller can open the first sharedFeeds feeds. The rest, up to maxFeeds, are reserved for callers that have
 // fewer than fewFeeds, so that one caller cannot lock out a backup.
@@ -9,6 +12,10 @@ const (
 	maxFeeds    = 80
 	fewFeeds    = 4
 )
+
+// tooManyFeeds is the detail of the response to a feed that exceeds those limits.
+var tooManyFeeds = fmt.Sprintf("too many change feeds: this gateway serves %d, and %d more for callers with fewer "+
+	"than %d", sharedFeeds, maxFeeds-sharedFeeds, fewFeeds)
 
 // feedCaller identifies who opens a feed: the holder of the token or, without tokens, the client's address.
 func feedCaller(r *http.Request) string {
@@ -23,6 +30,15 @@ type feedMessage struct {
 	caller string
 	fits   chan bool
 }
+
+// takeFeedSlot reports whether a caller may open another feed. If so, releaseFeedSlot must follow.
+func takeFeedSlot(service *Service, caller string) bool {
+	fits := make(chan bool, 1)
+	service.feeds <- feedMessage{caller: caller, fits: fits}
+	return <-fits
+}
+
+func releaseFeedSlot(service *Service, caller string) { service.feeds <- feedMessage{caller: caller} }
 
 // runFeedLimit owns the counts of open feeds.
 func runFeedLimit(messages <-chan feedMessage) {

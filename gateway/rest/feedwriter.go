@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// feedPatience is how long a feed waits for a write. If the write takes longer, the feed continues beside it, and
-	// collects a backlog of up to maxFeedBacklog bytes. See feed.Event.Backlog.
-	feedPatience   = 100 * time.Millisecond
+	// maxFlushWait is how long a feed waits for a write to its client. If that takes longer, the feed continues beside
+	// it, and collects a backlog of up to maxFeedBacklog bytes. See feed.Event.Backlog.
+	maxFlushWait   = 100 * time.Millisecond
 	maxFeedBacklog = 2 << 20
 
 	// feedStopTimeout is how long a write may still block after the request is cancelled or a shutdown begins.
@@ -35,23 +35,25 @@ type feedWriter struct {
 	service *Service
 	include api.Include // as requested, with the TagSuffix
 	private []string    // the private attributes that the client was last told of
-	started bool
-	buffer  []byte // encoded lines that wait for a write
+	started bool        // the first write has begun, so the status can no longer change
+	buffer  []byte      // encoded lines that wait for a write
 
 	// The write in progress, if written is not nil.
-	written chan error
-	sending []byte
+	written chan error // receives its outcome
+	sending []byte     // its lines; afterwards, this memory and that of buffer change places
 }
 
 // writeFeedLines encodes lines and sends them to the client.
 func writeFeedLines(out *feedWriter, runs []feed.Lines) error {
+	// If the private attributes have changed, say so before any line that depends on them.
 	include := includeOf(out.service, out.include)
 	private := include.Hidden
 	if include.Private {
 		private = out.service.Router.Views.Load().Private.Keys
 	}
 	if len(runs) > 0 && !slices.Equal(private, out.private) {
-		out.buffer, out.private = api.AppendFeedPrivate(out.buffer, private, include.Private), private
+		out.buffer = api.AppendFeedPrivate(out.buffer, private, include.Private)
+		out.private = private
 	}
 
 	var copies, writes int
@@ -66,20 +68,22 @@ func writeFeedLines(out *feedWriter, runs []feed.Lines) error {
 			out.service.Metrics.FeedLines.WithLabelValues("reset").Inc()
 		}
 
-		for i := range len(run.Copies) + len(run.Writes) {
-			if run.Copies != nil {
-				out.buffer = api.AppendFeedUser(out.buffer, api.OpCopy, run.Shard, (*wire.Record)(&run.Copies[i]), 0, include)
-			} else {
-				e := &run.Writes[i]
-				user := wire.Record(shard.RecordOf(e))
-				out.buffer = api.AppendFeedUser(out.buffer, writeOps[e.Result], run.Shard, &user, e.Wall, include)
+		for i := range run.Copies {
+			out.buffer = api.AppendFeedUser(out.buffer, api.OpCopy, run.Shard, (*wire.Record)(&run.Copies[i]), 0, include)
+			if len(out.buffer) >= writeChunkBytes {
+				if err := flushFeed(out); err != nil {
+					return err
+				}
 			}
-
-			if len(out.buffer) < writeChunkBytes {
-				continue
-			}
-			if err := flushFeed(out); err != nil {
-				return err
+		}
+		for i := range run.Writes {
+			e := &run.Writes[i]
+			user := wire.Record(shard.RecordOf(e))
+			out.buffer = api.AppendFeedUser(out.buffer, writeOps[e.Result], run.Shard, &user, e.Wall, include)
+			if len(out.buffer) >= writeChunkBytes {
+				if err := flushFeed(out); err != nil {
+					return err
+				}
 			}
 		}
 		copies += len(run.Copies)
@@ -106,7 +110,7 @@ func flushFeed(out *feedWriter) error {
 	}
 
 	startWrite(out)
-	return awaitWrite(out, time.After(feedPatience))
+	return awaitWrite(out, time.After(maxFlushWait))
 }
 
 // finishFeed sends all remaining lines, however slow the client is.
@@ -163,7 +167,7 @@ func failFeed(out *feedWriter, code, detail string, fields []api.FieldError) {
 	body := api.EncodeProblem(code, detail, fields)
 
 	switch status {
-	case http.StatusBadRequest, http.StatusForbidden:
+	case http.StatusBadRequest, http.StatusForbidden: // the request was invalid, so no feed has ended
 	case http.StatusGone:
 		out.service.Metrics.FeedEnds.WithLabelValues("gap").Inc()
 	default:
@@ -186,6 +190,12 @@ func failFeed(out *feedWriter, code, detail string, fields []api.FieldError) {
 	out.w.WriteHeader(status)
 	_, _ = out.w.Write(body)
 }
+
+// The reasons for endFeed, as the metrics label them.
+const (
+	endedByClient = "client"
+	endedCaughtUp = "caught_up"
+)
 
 // endFeed counts, in the metrics, a feed that ends without an error.
 func endFeed(out *feedWriter, reason string) {

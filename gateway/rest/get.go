@@ -20,7 +20,9 @@ func getUser(service *Service, c *call) response {
 	}
 
 	s, _ := shard.ShardOf(service.Router.Layout, c.pathID)
-	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.Read, s, 0), c.req) {
+	ticket := ticketFor(service, c, admit.Read)
+	ticket.Node = leaderOf(service, s)
+	if !admission.Enter(service.Gate, &c.pass, ticket, c.req) {
 		return *rejectionFor(&c.pass)
 	}
 
@@ -42,18 +44,20 @@ func getUsers(service *Service, c *call) response {
 		return *invalid
 	}
 
-	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.List, noShard, 0), c.req) {
+	if !admission.Enter(service.Gate, &c.pass, ticketFor(service, c, admit.List), c.req) {
 		return *rejectionFor(&c.pass)
 	}
 
+	// Read the users like the lines of a batch.
 	lines := make([]batchLine, len(ids))
 	for i, id := range ids {
 		s, _ := shard.ShardOf(service.Router.Layout, id)
-		lines[i] = batchLine{valid: true, kind: writeKind{success: http.StatusOK}, user: wire.Record{ID: id}, shard: s}
+		lines[i] = batchLine{valid: true, kind: getKind, user: wire.Record{ID: id}, shard: s}
 	}
 	executeLines(service, c, lines, firstRound)
 	c.lines = lines
 
+	// Join them in a JSON array. If any read has failed, the array could be incomplete, so the request fails too.
 	body := []byte{'['}
 	for i := range lines {
 		result := &lines[i].result
@@ -64,7 +68,7 @@ func getUsers(service *Service, c *call) response {
 			continue
 		}
 
-		if len(body) > 1 {
+		if len(body) > len("[") {
 			body = append(body, ',')
 		}
 		body = append(body, bytes.TrimSpace(result.body)...)

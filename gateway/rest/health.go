@@ -27,47 +27,23 @@ func serveLiveness(*Service, *call) response {
 // checks, or all checks with ?verbose.
 func serveHealth(service *Service, c *call) response {
 	views := service.Router.Views.Load()
+	nodes := router.NodeStates(service.Router, views)
 
-	var state readiness.GatewayStatus
-	if views.Cluster == [16]byte{} {
-		state.Unknown = "no node has reported its cluster yet"
-		if views.Late && views.Reported != "" {
-			state.Unknown = "cannot determine which cluster to serve; the nodes report: " + views.Reported
-		}
-	}
-
+	// Describe the nodes.
 	report := api.Readiness{Nodes: map[string]api.NodeHealth{}}
-	var names []string              // the names of the nodes in state, in the same order
 	var all readiness.GatewayStatus // the state of every node, indexed by node number
-	for i, node := range router.NodeStates(service.Router, views) {
+	for i, node := range nodes {
 		all.Up = append(all.Up, node.Up)
 		all.Lacks = append(all.Lacks, node.FailingChecks)
-		if views.Nodes[i].Links == nil {
-			continue
+		if isMember := views.Nodes[i].Links != nil; isMember {
+			report.Nodes[views.Nodes[i].Name] = node
 		}
-
-		name := views.Nodes[i].Name
-		report.Nodes[name] = node
-
-		// A joining or leaving node without replicas is left out of the checks, whether it is up or down. The exception
-		// is a node whose handshake was rejected, because an operator must fix that.
-		if router.IsStandby(views, i) && node.Mismatch == "" {
-			continue
-		}
-		names = append(names, name)
-
-		var mismatch string
-		if node.Mismatch != "" {
-			mismatch = node.Reason
-		}
-		state.Up = append(state.Up, node.Up)
-		state.Lacks = append(state.Lacks, node.FailingChecks)
-		state.Refused = append(state.Refused, mismatch)
 	}
 	report.Leaderless = shard.Leaderless(views.Views, readiness.Serving(all))
 
-	// The check of the shards depends only on whether their leaders are reachable. It ignores the failing checks that
-	// nodes report about themselves, because those reports can be half a second old.
+	// Run the checks. That of the shards depends only on whether their leaders are reachable. It ignores the failing
+	// checks that nodes report about themselves, because those reports can be half a second old.
+	state, names := checkedState(views, nodes)
 	unreachable := shard.Leaderless(views.Views, all.Up)
 	checks := append(readiness.GatewayChecks(state, names, unreachable), processChecks(service)...)
 	for _, check := range checks {
@@ -94,6 +70,37 @@ func serveHealth(service *Service, c *call) response {
 		return response{status: http.StatusServiceUnavailable, body: body.Bytes()}
 	}
 	return response{status: http.StatusOK, body: body.Bytes()}
+}
+
+// checkedState returns what the checks judge, and the names of the nodes in it, in the same order.
+func checkedState(views *router.ViewSet, nodes []api.NodeHealth) (state readiness.GatewayStatus, names []string) {
+	if views.Cluster == [16]byte{} {
+		state.Unknown = "no node has reported its cluster yet"
+		if views.Late && views.Reported != "" {
+			state.Unknown = "cannot determine which cluster to serve; the nodes report: " + views.Reported
+		}
+	}
+
+	for i, node := range nodes {
+		// A joining or leaving node without replicas is left out of the checks, whether it is up or down. The exception
+		// is a node whose handshake was rejected, because an operator must fix that.
+		isMember := views.Nodes[i].Links != nil
+		isRefused := node.Mismatch != ""
+		if !isMember || (router.IsStandby(views, i) && !isRefused) {
+			continue
+		}
+
+		var refusal string
+		if isRefused {
+			refusal = node.Reason
+		}
+		names = append(names, views.Nodes[i].Name)
+		state.Up = append(state.Up, node.Up)
+		state.Lacks = append(state.Lacks, node.FailingChecks)
+		state.Refused = append(state.Refused, refusal)
+	}
+
+	return state, names
 }
 
 // processChecks returns the checks that concern this process rather than the cluster.

@@ -14,8 +14,9 @@ import (
 // the status and the code that tell it whether to retry.
 const statusAbandoned = 499
 
-// watchClient returns a router.Wave.HasLeft. It asks the socket, because a write that has waited in a backlog may be
-// older than its context. Within front.HalfCloseGrace it does not, which also saves most writes a system call.
+// watchClient returns the function for router.Wave.HasLeft. It asks the socket, because the request's context cannot
+// know how long the request has waited in a backlog. A client of HTTP/1 counts as present for front.HalfCloseGrace,
+// which also saves most writes that system call.
 func watchClient(space *workspace) (hasLeft func(now int64) bool) {
 	return func(now int64) bool {
 		c := &space.call
@@ -25,24 +26,19 @@ func watchClient(space *workspace) (hasLeft func(now int64) bool) {
 	}
 }
 
-// abandoned returns the response to a request that has ended because its client seems to have left. uncertainAttempts
-// is 0 unless a write may have been applied.
-func abandoned(uncertainAttempts int) *response {
-	code := api.CodeUnavailable
-	if uncertainAttempts > 0 {
-		code = api.CodeUncertain
-	}
+// abandonedDetail explains a request that has ended because its client seems to have left.
+var abandonedDetail = fmt.Sprintf("the gateway gave up because the client had closed its side of the connection, "+
+	"which must stay open for a request that takes longer than %v", front.HalfCloseGrace)
 
-	resp := newProblem(code, fmt.Sprintf("the gateway gave up because the client had closed its side of the "+
-		"connection, which must stay open for a request that takes longer than %v%s", front.HalfCloseGrace,
-		uncertaintyNote(uncertainAttempts)))
+// clientLeft is the response to an abandoned request that has changed nothing. It must not be modified.
+var clientLeft = newClientLeft()
+
+func newClientLeft() *response {
+	resp := newProblem(api.CodeUnavailable, abandonedDetail)
 	resp.abandoned = true
 
 	return resp
 }
-
-// clientLeft is the response to an abandoned request that has changed nothing. It must not be modified.
-var clientLeft = abandoned(0)
 
 // recordedStatus returns the status under which a response appears in metrics, logs and traces.
 func recordedStatus(resp *response) int {

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"net/http"
 	"time"
 
 	"github.com/google/uuid"
@@ -30,18 +31,18 @@ const timePerLine = 60 * time.Microsecond
 
 // batchLine is one operation of a request that has many: a write of a batch, or a get of getUsers.
 type batchLine struct {
-	text  []byte
-	valid bool // if false, the line is never sent and result holds its error response
+	text  []byte // as in the request; nil for a get
+	valid bool   // if false, the line is never sent and result holds its error response
 
-	kind       writeKind // kind.op is 0 for a get
-	user       wire.Record
-	fields     uint8 // see wire.Message.Fields
-	shard      int
-	values     int // how many reservations it may request at once
-	conditions api.Preconditions
+	kind         writeKind // getKind for a get
+	user         wire.Record
+	fields       uint8 // see wire.Message.Fields
+	shard        int
+	uniqueValues int // how many the user may gain, each of which takes a request to reserve it
+	conditions   api.Preconditions
 
-	hasRandomID bool
-	request     wire.RequestID // zero unless the batch has an Idempotency-Key
+	hasRandomID bool           // the line names no id, so the gateway chooses one
+	request     wire.RequestID // from the batch's Idempotency-Key, or else zero until the line is sent
 
 	round   round
 	chained bool       // an earlier line of the round has the same user
@@ -49,6 +50,12 @@ type batchLine struct {
 
 	result response
 }
+
+// getKind is the kind of a line that reads its user.
+var getKind = writeKind{success: http.StatusOK}
+
+// usualUserBytes is the space that is allocated for the JSON of a line's user.
+const usualUserBytes = 256
 
 // round is a part of a batch that begins when the previous one has ended.
 type round uint8
@@ -60,7 +67,7 @@ const (
 
 // deferRivals moves each line that has the same unique value as another user's earlier line to the second round, with
 // all later lines of its user. The earlier line then gets the value, and the two do not void each other's reservations.
-// It counts each line's values, and reports whether it has moved any line.
+// It counts each line's unique values, and reports whether it has moved any line.
 func deferRivals(constraints []shard.Constraint, lines []batchLine) bool {
 	if len(constraints) == 0 {
 		return false
@@ -71,7 +78,7 @@ func deferRivals(constraints []shard.Constraint, lines []batchLine) bool {
 	for i := range lines {
 		line, id := &lines[i], lines[i].user.ID
 		for _, v := range unique.Gained(constraints, &shard.Record{}, (*shard.Record)(&line.user)) {
-			line.values++
+			line.uniqueValues++
 			if first, claimed := claimants[v.Reservation]; !claimed {
 				claimants[v.Reservation] = id
 			} else if first != id && v.Reservation != "" {
@@ -116,6 +123,7 @@ func executeLines(service *Service, c *call, lines []batchLine, current round) {
 		}
 	}
 
+	// The shards stop early enough for the results to be encoded by the deadline.
 	margin := min(time.Duration(len(lines))*timePerLine, service.Config.Deadline/4)
 	done := make(chan struct{}, len(byShard))
 	for _, queue := range byShard {
@@ -131,36 +139,31 @@ func executeLines(service *Service, c *call, lines []batchLine, current round) {
 func executeShard(service *Service, c *call, queue []*batchLine, start int64, done chan<- struct{}) {
 	var pass admission.Pass
 	for len(queue) > 0 {
+		// Wait for the admission of the first n lines.
 		n, cost := nextWaveSize(queue)
-		leader := service.Router.Views.Load().Views[queue[0].shard].Leader
-		ticket := admit.Ticket{Class: admit.Lines, Node: leader, Cost: cost,
+		ticket := admit.Ticket{Class: admit.Lines, Node: leaderOf(service, queue[0].shard), Cost: cost,
 			Deadline: start + int64(service.Config.Deadline), Patience: c.pass.Ticket.Patience}
-
 		if !admission.Enter(service.Gate, &pass, ticket, c.req) {
 			rejectLines(queue, rejectionFor(&pass))
 			break
 		}
 
-		var wave *router.Wave
-		select {
-		case wave = <-service.waves:
-		default:
-		}
-		wave = router.NextWave(wave, n)
+		// Send them.
+		wave := router.NextWave(spareWave(service), n)
 		limitWave(wave, c, deadlineOf(&pass))
 		for i, line := range queue[:n] {
 			wave.Operations[i].Message = lineMessage(line)
 			wave.Operations[i].Conditions = line.conditions
 		}
-
 		router.Do(service.Router, wave, start) // sends nothing once the deadline has passed
 		admission.Leave(service.Gate, &pass)
 
+		// Store their results, and queue the lines that have waited for them.
 		include := includeOf(service, c.include)
 		for i, line := range queue[:n] {
 			var buffer []byte // stays nil for a write, whose result does not include the user
-			if line.kind.op == 0 {
-				buffer = make([]byte, 0, 256)
+			if line.kind == getKind {
+				buffer = make([]byte, 0, usualUserBytes)
 			}
 			line.result = outcomeResponse(line.user.ID, &wave.Operations[i], line.kind.success, include, buffer)
 
@@ -169,20 +172,34 @@ func executeShard(service *Service, c *call, queue []*batchLine, start int64, do
 			}
 		}
 		queue = queue[n:]
-
-		select {
-		case service.waves <- wave:
-		default:
-		}
+		recycleWave(service, wave)
 	}
 
 	done <- struct{}{}
 }
 
+// spareWave returns a finished wave for reuse, or nil if there is none.
+func spareWave(service *Service) *router.Wave {
+	select {
+	case wave := <-service.waves:
+		return wave
+	default:
+		return nil
+	}
+}
+
+// recycleWave keeps a finished wave for spareWave, unless maxFreeWaves are kept already.
+func recycleWave(service *Service, wave *router.Wave) {
+	select {
+	case service.waves <- wave:
+	default:
+	}
+}
+
 // nextWaveSize returns how many lines from the front of a queue fit into one wave, and their cost.
 func nextWaveSize(queue []*batchLine) (n, cost int) {
 	for _, line := range queue {
-		lineCost := min(max(1, line.values)+len(line.text)/bytesPerCost, maxWaveCost)
+		lineCost := min(max(1, line.uniqueValues)+len(line.text)/bytesPerCost, maxWaveCost)
 		if cost+lineCost > maxWaveCost {
 			break
 		}
@@ -203,7 +220,7 @@ func rejectLines(queue []*batchLine, result *response) {
 
 // lineMessage returns the message that asks a node to execute a line.
 func lineMessage(line *batchLine) wire.Message {
-	if line.kind.op == 0 {
+	if line.kind == getKind {
 		return wire.Message{Kind: wire.Get, Shard: uint64(line.shard), Record: line.user}
 	}
 	if line.request == (wire.RequestID{}) {

@@ -18,32 +18,8 @@ import (
 // is nil or success is 204. include is a result of includeOf.
 func outcomeResponse(id string, op *router.Operation, success int, include api.Include, buffer []byte) (resp response) {
 	outcome := &op.Outcome
-	unsupported := errors.Is(outcome.Err, router.ErrUnsupported)
-	if unsupported && outcome.UncertainAttempts == 0 {
-		field := "attributes"
-		if op.Message.Op == wire.Replace {
-			field = "op"
-		}
-		return problem(api.CodeNeedsUpgrade, outcome.Err.Error(),
-			api.FieldError{Field: field, Detail: api.InactiveDetail})
-	}
-	if errors.Is(outcome.Err, router.ErrAbandoned) {
-		resp = *abandoned(outcome.UncertainAttempts)
-		resp.timing = outcome.Timing
-		return resp
-	}
 	if outcome.Err != nil {
-		// A write that one attempt found unsupported may have succeeded in another. Only a retry can tell.
-		code := api.CodeUnavailable
-		if errors.Is(outcome.Err, router.ErrRejected) && !unsupported {
-			code = api.CodeInternal
-		} else if outcome.UncertainAttempts > 0 {
-			code = api.CodeUncertain
-		}
-
-		resp = problem(code, outcome.Err.Error()+uncertaintyNote(outcome.UncertainAttempts))
-		resp.timing = outcome.Timing
-		return resp
+		return failureResponse(op)
 	}
 
 	record := &outcome.Message.Record
@@ -101,21 +77,56 @@ func outcomeResponse(id string, op *router.Operation, success int, include api.I
 	case wire.Deleted:
 		resp.status = http.StatusNoContent
 
-	default:
+	default: // the user was found or written
 		resp.status = success
-		if outcome.Message.Result == wire.Created { // as a replace may
+		if outcome.Message.Result == wire.Created { // a replace creates a user that does not exist
 			resp.status = http.StatusCreated
 		}
 		resp.version = tag
 		resp.etag = string(api.AppendTag(make([]byte, 0, api.MaxTagBytes), tag))
 
-		record.ID, include.TagSuffix = id, tag.Suffix
+		record.ID = id
+		include.TagSuffix = tag.Suffix
 		if buffer != nil && success != http.StatusNoContent {
 			resp.body = append(api.AppendUser(buffer, record, include), '\n')
 		}
 	}
 
 	resp.nodesTouched = int(outcome.Message.Touched)
+	resp.timing = outcome.Timing
+	return resp
+}
+
+// failureResponse returns the response to an operation that no node has answered with a result.
+func failureResponse(op *router.Operation) response {
+	outcome := &op.Outcome
+	uncertain := outcome.UncertainAttempts > 0
+	unsupported := errors.Is(outcome.Err, router.ErrUnsupported)
+	abandoned := errors.Is(outcome.Err, router.ErrAbandoned)
+
+	// A write that one attempt found unsupported may have succeeded in another. Only a retry can tell.
+	if unsupported && !uncertain {
+		field := "attributes"
+		if op.Message.Op == wire.Replace {
+			field = "op"
+		}
+		return problem(api.CodeNeedsUpgrade, outcome.Err.Error(),
+			api.FieldError{Field: field, Detail: api.InactiveDetail})
+	}
+
+	code := api.CodeUnavailable
+	if uncertain {
+		code = api.CodeUncertain
+	}
+	detail := outcome.Err.Error()
+	if abandoned {
+		detail = abandonedDetail
+	} else if errors.Is(outcome.Err, router.ErrRejected) && !unsupported {
+		code = api.CodeInternal
+	}
+
+	resp := problem(code, detail+uncertaintyNote(outcome.UncertainAttempts))
+	resp.abandoned = abandoned
 	resp.timing = outcome.Timing
 	return resp
 }

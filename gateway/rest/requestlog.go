@@ -104,6 +104,7 @@ func traceID(header http.Header) string {
 		return ""
 	}
 
+	// The specification forbids version ff, further fields in version 00, and ids that consist of zeros.
 	version := match[1]
 	hasMoreFields := match[4] != ""
 	if version == "ff" || version == "00" && hasMoreFields {

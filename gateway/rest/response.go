@@ -1,13 +1,10 @@
 package rest
 
 import (
-	"bytes"
 	"cmp"
+	"encoding/json"
 	"net/http"
 	"strconv"
-	"strings"
-
-	"github.com/klauspost/compress/gzip"
 
 	"tandem/gateway/api"
 	"tandem/gateway/front"
@@ -60,10 +57,10 @@ type response struct {
 	timing       *router.Timing // nil unless the request was slow, failed or is traced
 	reservation  *reservation   // buffer space to release once the body is written; nil if none is reserved
 
-	abandoned bool // see statusAbandoned
-	gzipped   bool
+	abandoned bool // the gateway gave up because the client had left; see statusAbandoned
+	gzipped   bool // body is compressed
 	minimal   bool // the body was omitted because the client sent Prefer: return=minimal
-	private   bool // see call.private; no cache may keep the response
+	private   bool // the response may reveal private attributes, so no cache may keep it
 	closeConn bool // close the connection afterwards, instead of waiting for the rest of an unread request body
 }
 
@@ -77,20 +74,30 @@ func newProblem(code, detail string, fields ...api.FieldError) *response {
 	return &response{status: api.CodeStatuses[code], code: code, contentType: problemType, detail: detail, fields: fields}
 }
 
+// jsonResponse returns a 200 response with a value that consists of strings, booleans and finite numbers.
+func jsonResponse(value any) response {
+	body, _ := json.Marshal(value) // cannot fail for such a value
+
+	return response{status: http.StatusOK, body: append(body, '\n')}
+}
+
 // isUnencodedProblem reports whether a response still needs its body from api.EncodeProblem.
 func isUnencodedProblem(resp *response) bool {
 	return resp.body == nil && resp.contentType == problemType
 }
 
-// headerNames are the headers that writeResponse sets, in the order of that function's array of values. They are
+// headerNames are the headers that writeResponse sets, row for row as in that function's array of values. They are
 // spelled as in the OpenAPI description, and not in Go's canonical form, because some generated clients compare case.
 var headerNames = [...]string{
-	"X-Request-Id", "Tandem-Nodes-Touched", "ETag", "Location", "Content-Location",
-	"Link", "X-Total-Count", "Allow", "Content-Type", "Connection",
-	"Retry-After", "Cache-Control", "Content-Length", "Content-Encoding", "Accept-Patch",
-	"Preference-Applied", "WWW-Authenticate", "WWW-Authenticate", "Vary", api.ReadFromHeader,
-	api.DisconnectedHeader, api.UniqueHeader, api.IndexedHeader, api.SourceHeader, api.StampHeader, api.WarningHeader,
-	api.ScanHeader,
+	"X-Request-Id", "Tandem-Nodes-Touched", "ETag",
+	"Location", "Content-Location", "Link",
+	"X-Total-Count", "Allow", "Content-Type",
+	"Connection", "Retry-After", "Cache-Control",
+	"Content-Length", "Content-Encoding", "Accept-Patch",
+	"Preference-Applied", "WWW-Authenticate", "WWW-Authenticate",
+	"Vary", api.ReadFromHeader, api.DisconnectedHeader,
+	api.UniqueHeader, api.IndexedHeader, api.SourceHeader,
+	api.StampHeader, api.WarningHeader, api.ScanHeader,
 }
 
 // writeResponse sends a response. If it has a reservation, the caller must send the body with writePaced.
@@ -113,21 +120,12 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 		preference = "return=minimal"
 	}
 
-	var cache, retry, basic string
+	var retry, basic string
 	switch resp.status {
-	case http.StatusOK, http.StatusNotModified:
-		cache = "no-cache"
 	case http.StatusServiceUnavailable, http.StatusTooManyRequests:
 		retry = retryAfter
 	case http.StatusUnauthorized:
 		basic = basicChallenge // sent as its own header: some browsers miss Basic if it follows Bearer in one header
-	}
-
-	if resp.etag != "" { // no-transform stops a proxy from compressing the body, which would weaken the ETag
-		cache = "no-cache, no-transform"
-	}
-	if resp.private {
-		cache = "no-store, no-transform"
 	}
 
 	var connection string
@@ -146,78 +144,29 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 	}
 
 	values := [len(headerNames)]string{
-		requestID, strconv.Itoa(resp.nodesTouched), resp.etag, resp.location, resp.contentLocation,
-		resp.link, resp.totalCount, allow, cmp.Or(resp.contentType, contentType), connection,
-		retry, cache, length, encoding, resp.acceptPatch,
-		preference, resp.challenge, basic, vary, resp.readFrom,
-		resp.disconnected, resp.unique, resp.indexed, resp.source, resp.stamp, resp.warning,
-		resp.scan,
+		requestID, strconv.Itoa(resp.nodesTouched), resp.etag,
+		resp.location, resp.contentLocation, resp.link,
+		resp.totalCount, allow, cmp.Or(resp.contentType, contentType),
+		connection, retry, cacheControl(resp),
+		length, encoding, resp.acceptPatch,
+		preference, resp.challenge, basic,
+		vary, resp.readFrom, resp.disconnected,
+		resp.unique, resp.indexed, resp.source,
+		resp.stamp, resp.warning, resp.scan,
 	}
 	front.WriteResponse(w, resp.status, headerNames[:], values[:], resp.body, resp.reservation != nil)
 }
 
-const (
-	minGzipBytes = 1 << 10 // bodies up to this size are not worth compressing
-	maxGzipBytes = 4 << 20 // compressing this much takes about 15 ms
-)
-
-// isWorthCompressing reports whether a response should be compressed for a client that accepts gzip.
-//
-// Besides large responses, that includes every 200 with an ETag to an HTTP/1.0 request, as nginx sends by default. If
-// nginx compressed the response itself, it would weaken the ETag, which If-Match then rejects. nginx ignores
-// no-transform, but leaves an already compressed response alone.
-func isWorthCompressing(r *http.Request, resp *response) bool {
-	mayBeWeakened := resp.etag != "" && resp.status == http.StatusOK && r.ProtoMajor == 1 && r.ProtoMinor == 0
-	return resp.vary == "" && (len(resp.body) > minGzipBytes || len(resp.body) > 0 && mayBeWeakened)
-}
-
-// compress gzips the body of a response if the client accepts that. If compression fails, the body stays as it is.
-func compress(r *http.Request, resp *response) {
-	resp.vary = "Accept-Encoding"
-	if len(resp.body) > maxGzipBytes || !acceptsGzip(r.Header["Accept-Encoding"]) {
-		return
+// cacheControl returns the Cache-Control header of a response, or "". With no-transform, a proxy does not compress the
+// body, which would weaken the ETag.
+func cacheControl(resp *response) string {
+	switch {
+	case resp.private:
+		return "no-store, no-transform"
+	case resp.etag != "":
+		return "no-cache, no-transform"
+	case resp.status == http.StatusOK, resp.status == http.StatusNotModified:
+		return "no-cache"
 	}
-
-	// Stateless compression avoids allocating large hash tables for each response.
-	compressed := bytes.NewBuffer(make([]byte, 0, len(resp.body)/2))
-	writer, err := gzip.NewWriterLevel(compressed, gzip.StatelessCompression)
-	if err != nil {
-		return
-	}
-	if _, err := writer.Write(resp.body); err != nil {
-		return
-	}
-	if err := writer.Close(); err != nil {
-		return
-	}
-
-	resp.body = compressed.Bytes()
-	resp.gzipped = true
-	if resp.etag != "" {
-		resp.etag = strings.TrimSuffix(resp.etag, `"`) + api.GzipSuffix + `"`
-	}
-}
-
-// acceptsGzip reports whether Accept-Encoding headers allow gzip. An entry for gzip overrides one for * (RFC 9110,
-// section 12.5.3).
-func acceptsGzip(values []string) bool {
-	wildcard := false
-	for item := range strings.SplitSeq(strings.Join(values, ","), ",") {
-		coding, parameter, _ := strings.Cut(item, ";")
-		key, value, _ := strings.Cut(parameter, "=")
-
-		accepted := true
-		if strings.EqualFold(strings.TrimSpace(key), "q") {
-			weight, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-			accepted = err == nil && weight > 0
-		}
-
-		switch strings.ToLower(strings.TrimSpace(coding)) {
-		case "gzip", "x-gzip":
-			return accepted
-		case "*":
-			wildcard = accepted
-		}
-	}
-	return wildcard
+	return ""
 }

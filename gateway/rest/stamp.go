@@ -20,10 +20,11 @@ func readStamp(service *Service, c *call, now int64) (fresh string, invalid *res
 		return "", nil
 	}
 
-	var buffer [8]shard.ClockSample
+	var buffer [8]shard.ClockSample // saves an allocation, unless the cluster is large
 	clocks := router.AppendClocks(buffer[:0], service.Router, now)
 	age, ok := shard.StampAge(values[0], clocks, now)
-	if len(values) > 1 || (!ok && values[0] != api.NoStamp) {
+	isValid := ok || values[0] == api.NoStamp
+	if !isValid || len(values) > 1 {
 		return "", newProblem(api.CodeInvalidParameter,
 			api.StampHeader+": expected "+api.NoStamp+", or this header's value from a response")
 	}

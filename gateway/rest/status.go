@@ -6,13 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
 	"tandem/gateway/admin"
 	"tandem/gateway/api"
-	"tandem/gateway/metrics"
-	"tandem/gateway/router"
-	"tandem/shard"
 )
 
 const (
@@ -71,37 +66,5 @@ func eventsHandler(service *Service) http.HandlerFunc {
 				return
 			}
 		}
-	}
-}
-
-// metricsHandler returns the handler of GET /metrics. It refreshes the per-node gauges on each scrape.
-func metricsHandler(service *Service) http.HandlerFunc {
-	exporter := promhttp.HandlerFor(service.Metrics.Registry, promhttp.HandlerOpts{})
-
-	return func(w http.ResponseWriter, r *http.Request) {
-		set := service.Router.Views.Load()
-		for i, node := range router.NodeStates(service.Router, set) {
-			name := set.Nodes[i].Name
-			switch {
-			case set.Nodes[i].Links == nil:
-				continue
-			case router.IsStandby(set, i):
-				node.FailingChecks = ""
-			default:
-				// Export the gauge as 0 even for a joining node that has never connected.
-				service.Metrics.LinksUp.WithLabelValues(name)
-			}
-			metrics.SetNode(service.Metrics, name, node.Up, node.FailingChecks, shard.UnderReplicated(set.Views, i))
-		}
-
-		// If a node left during the loop above, the loop may have recreated its metrics. Remove them again.
-		current := service.Router.Views.Load().Topology.Slots
-		for _, name := range shard.NamesOf(set.Topology.Slots) {
-			if shard.SlotOf(current, name) == shard.NoNode {
-				metrics.ForgetNode(service.Metrics, name)
-			}
-		}
-
-		exporter.ServeHTTP(w, r)
 	}
 }

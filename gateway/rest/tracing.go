@@ -4,16 +4,12 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"os"
-	"slices"
-	"strings"
 	"time"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
-	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracehttp"
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
@@ -31,10 +27,10 @@ const traceQueueSize = 1 << 12
 // Tracer creates the gateway's spans. It also creates the nodes' spans, from the timings in their responses.
 type Tracer struct {
 	gateway trace.Tracer
-	newNode func(name string) trace.Tracer
-	Flush   func(context.Context) error // exports the remaining spans and stops the exporter
+	newNode func(name string) trace.Tracer // returns a tracer whose spans belong to that node
+	Flush   func(context.Context) error    // exports the remaining spans and stops the exporter
 
-	Queue chan tracedRequest
+	Queue chan tracedRequest // to RunTracer
 }
 
 // OpenTracer returns a Tracer, or nil if the environment names no collector that it can use. It never fails, because
@@ -77,7 +73,7 @@ type tracedRequest struct {
 
 	parent       context.Context // carries the span of the client's traceparent header, if any
 	method, path string
-	phasesStart  time.Time
+	phasesStart  time.Time // Timing.Start on the wall clock
 	end          time.Time
 }
 
@@ -122,6 +118,7 @@ func RunTracer(t *Tracer) {
 			}
 		}
 
+		// The phases are the failed attempts, then the gateway's own time, and then the attempt that got a response.
 		start := r.phasesStart
 		for i, phase := range r.Timing.Phases {
 			end := start.Add(time.Duration(phase.Duration))
@@ -130,7 +127,7 @@ func RunTracer(t *Tracer) {
 				break
 			}
 
-			addSpan(ctx, span{t.gateway, phase.Name, trace.SpanKindClient, start, end, nil})
+			addSpan(ctx, span{tracer: t.gateway, name: phase.Name, kind: trace.SpanKindClient, start: start, end: end})
 			start = end
 		}
 	}
@@ -145,7 +142,8 @@ func traceAttempt(ctx context.Context, t *Tracer, nodes map[string]trace.Tracer,
 	attributes := []attribute.KeyValue{attribute.Int64("tandem.shard", int64(timing.Message.Shard)),
 		attribute.Int("tandem.tries", timing.Attempts)}
 	received := sent.Add(time.Duration(router.TotalTime(phases)))
-	ctx = addSpan(ctx, span{t.gateway, "ask " + node, trace.SpanKindClient, sent, received, attributes})
+	ctx = addSpan(ctx, span{tracer: t.gateway, name: "ask " + node, kind: trace.SpanKindClient,
+		start: sent, end: received, attributes: attributes})
 
 	network := time.Duration(phases[len(phases)-1].Duration)
 	phases = phases[:len(phases)-1]
@@ -155,11 +153,12 @@ func traceAttempt(ctx context.Context, t *Tracer, nodes map[string]trace.Tracer,
 
 	start := sent.Add(network / 2)
 	responded := start.Add(time.Duration(router.TotalTime(phases)))
-	ctx = addSpan(ctx, span{nodes[node], "answer", trace.SpanKindServer, start, responded, attributes})
+	ctx = addSpan(ctx, span{tracer: nodes[node], name: "answer", kind: trace.SpanKindServer,
+		start: start, end: responded, attributes: attributes})
 
 	for _, phase := range phases {
 		end := start.Add(time.Duration(phase.Duration))
-		child := span{nodes[node], phase.Name, trace.SpanKindInternal, start, end, nil}
+		child := span{tracer: nodes[node], name: phase.Name, kind: trace.SpanKindInternal, start: start, end: end}
 		if phase.Name == router.NodePhases[wire.TimeOfBackup] && timing.Peer != "" {
 			child.tracer = nodes[timing.Peer]
 			child.kind = trace.SpanKindServer
@@ -188,52 +187,4 @@ func addSpan(parent context.Context, s span) context.Context {
 	started.End(trace.WithTimestamp(s.end))
 
 	return ctx
-}
-
-// otlpEncodings maps the supported values of OTEL_EXPORTER_OTLP_PROTOCOL to their payload encodings.
-var otlpEncodings = map[string]otlptracehttp.Encoding{"": otlptracehttp.EncodingProtobuf,
-	"http/protobuf": otlptracehttp.EncodingProtobuf, "http/json": otlptracehttp.EncodingJSON}
-
-// openExporter returns the exporter that the OTEL_* variables describe. It returns nil if they name no collector, turn
-// tracing off or cannot be used. The OpenTelemetry library itself reads the remaining OTEL_* variables.
-func openExporter(log *slog.Logger) sdk.SpanExporter {
-	named := strings.ToLower(os.Getenv("OTEL_TRACES_EXPORTER"))
-	exporters := strings.Fields(strings.ReplaceAll(named, ",", " "))
-	disabled := slices.Equal(exporters, []string{"none"}) || strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true")
-	endpointName, endpoint := otlpVariable("ENDPOINT")
-	if endpoint == "" || disabled {
-		return nil
-	}
-
-	// The OpenTelemetry specification requires an unknown exporter name to be logged and ignored.
-	if slices.ContainsFunc(exporters, func(name string) bool { return name != "otlp" }) {
-		log.Warn("OTEL_TRACES_EXPORTER: expected otlp or none; using otlp", "found", exporters)
-	}
-	if u, err := url.Parse(endpoint); err != nil || u.Host == "" {
-		log.Warn(endpointName + ": expected a URL such as http://host:4318; traces will not reach the collector")
-	}
-
-	protocolName, protocol := otlpVariable("PROTOCOL")
-	encoding, isSupported := otlpEncodings[strings.ToLower(protocol)]
-	if !isSupported {
-		log.Warn(protocolName+": expected http/protobuf or http/json; running without traces", "found", protocol)
-		return nil
-	}
-
-	exporter, err := otlptracehttp.New(context.Background(), otlptracehttp.WithEncoding(encoding))
-	if err != nil {
-		log.Warn(endpointName+": cannot use the collector; running without traces", "error", err)
-		return nil
-	}
-	return exporter
-}
-
-// otlpVariable returns the environment variable that sets an exporter option: OTEL_EXPORTER_OTLP_TRACES_<option> if
-// that is not empty, and otherwise OTEL_EXPORTER_OTLP_<option>.
-func otlpVariable(option string) (name, value string) {
-	name = "OTEL_EXPORTER_OTLP_TRACES_" + option
-	if strings.TrimSpace(os.Getenv(name)) == "" {
-		name = "OTEL_EXPORTER_OTLP_" + option
-	}
-	return name, strings.TrimSpace(os.Getenv(name))
 }

@@ -1,0 +1,82 @@
+package rest
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"tandem/gateway/admission"
+	"tandem/gateway/router"
+	"tandem/internal/host"
+	"tandem/shard/admit"
+)
+
+var (
+	errNotAdmitted = errors.New("rejected by the gate")
+	errNoSlot      = errors.New("too many other lists are in flight")
+)
+
+// queryClasses has the gate's queue for each kind of work that waits there. The other kinds, a page and a scan, wait
+// for a slot of Service.lists or Service.scans.
+var queryClasses = map[router.Cost]admit.Class{
+	router.CostRead: admit.Read, router.CostLookup: admit.Lookup, router.CostList: admit.List,
+}
+
+// admitQuery waits until a job's work may begin, or returns the error that ends the query.
+func admitQuery(service *Service, c *call, job *router.Job) error {
+	if class, isQueued := queryClasses[job.Cost]; isQueued {
+		ticket := ticketFor(service, c, class)
+		if job.Cost == router.CostRead {
+			ticket.Node = leaderOf(service, job.Shard)
+			ticket.Cost = job.Lookups
+		}
+
+		admission.Leave(service.Gate, &c.pass) // the job may have been admitted before, for a source that failed
+		if !admission.Enter(service.Gate, &c.pass, ticket, c.req) {
+			return errNotAdmitted
+		}
+		if c.pass.Ticket.Patience == 0 {
+			router.Hurry(job)
+		}
+		return nil
+	}
+
+	if job.Cost == router.CostScan {
+		// The gate would take the duration of a scan for a sign of overload.
+		admission.Leave(service.Gate, &c.pass)
+		releaseSlot(c)
+		c.isScan = true
+		return takeSlot(c, job, service.scans, "--scans", service.Config.ScanDeadline/4)
+	}
+
+	return takeSlot(c, job, service.lists, "--lists", service.Config.Deadline+time.Duration(c.pass.Ticket.Patience))
+}
+
+// takeSlot waits for one of slots, whose number is set by flag. It gives up once the request is maxAge old, or the job
+// is canceled.
+func takeSlot(c *call, job *router.Job, slots chan struct{}, flag string, maxAge time.Duration) error {
+	select {
+	case slots <- struct{}{}: // a free slot wins, even if the time is up too
+		c.slot = slots
+		return nil
+	default:
+	}
+
+	select {
+	case slots <- struct{}{}:
+		c.slot = slots
+		return nil
+	case <-time.After(time.Duration(c.start-host.Clock()) + maxAge):
+	case <-job.Cancel:
+	}
+
+	return fmt.Errorf("%v: %w (%s %d)", router.ErrDeadline, errNoSlot, flag, cap(slots))
+}
+
+// releaseSlot frees the slot that a query holds, if any.
+func releaseSlot(c *call) {
+	if c.slot != nil {
+		<-c.slot
+		c.slot = nil
+	}
+}

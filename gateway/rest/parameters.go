@@ -1,0 +1,51 @@
+package rest
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"tandem/gateway/api"
+)
+
+// parseQuery parses a query string and lists its unknown and repeated parameters, sorted by name. Only id and the
+// known names that end in [] may be repeated. It returns a problem if the query is malformed.
+func parseQuery(raw string, known []string) (values url.Values, bad []api.FieldError, malformed *response) {
+	values, _, err := api.DecodeQuery(raw)
+	if err != nil {
+		return nil, nil, newProblem(api.CodeInvalidParameter, "malformed query: "+err.Error())
+	}
+
+	for name, given := range values {
+		listed := name // the name as in known, where attributes.* stands for every attribute
+		if strings.HasPrefix(name, api.AttributePrefix) {
+			listed = api.AttributePrefix + "*"
+		}
+		mayRepeat := name == "id" || strings.HasSuffix(listed, "[]")
+
+		var detail string
+		switch {
+		case len(known) == 0:
+			detail = "unknown parameter; this resource takes none"
+		case !slices.Contains(known, listed):
+			detail = fmt.Sprintf("unknown parameter; expected one of %v", known)
+		case len(given) > 1 && !mayRepeat:
+			detail = "repeated parameter"
+		default:
+			continue
+		}
+		bad = append(bad, api.FieldError{Field: name, Detail: detail})
+	}
+
+	slices.SortFunc(bad, func(a, b api.FieldError) int { return strings.Compare(a.Field, b.Field) })
+	return values, bad, nil
+}
+
+// parameterProblem returns the response to invalid query parameters, or nil if there are none.
+func parameterProblem(bad []api.FieldError) *response {
+	if len(bad) == 0 {
+		return nil
+	}
+	return newProblem(api.CodeInvalidParameter, "invalid query parameters", bad...)
+}
