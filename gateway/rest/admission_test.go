@@ -84,16 +84,6 @@ func (r *rig) post(ctx context.Context, body io.Reader) <-chan int {
 	return status
 }
 
-func (r *rig) mustShow(metrics ...string) {
-	r.T.Helper()
-	text := r.Must(200, "GET", "/metrics", "").Body
-	for _, line := range metrics {
-		if !strings.Contains(text, line+"\n") {
-			r.T.Errorf("the metrics lack %s", line)
-		}
-	}
-}
-
 // idAt returns a user id whose shard is led by the given node.
 func (r *rig) idAt(node int) string {
 	for i := 0; ; i++ {

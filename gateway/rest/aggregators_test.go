@@ -106,6 +106,15 @@ func (r *aggregatorRig) awaitAggregator(status int, headers ...string) string {
 	return ""
 }
 
+// announcePrivate has a node send the private attributes, and waits until the gateway has them.
+func (r *aggregatorRig) announcePrivate(keys string) {
+	r.T.Helper()
+	r.nodes[0].Send(&wire.Message{Kind: wire.Private, Revision: 1, Text: keys})
+	if !fake.Eventually(func() bool { return r.service.Router.Views.Load().Private.Revision == 1 }) {
+		r.T.Fatal("the private attributes have not arrived")
+	}
+}
+
 // endLease silences the nodes, and waits until not even a delayed pong can give the gateway a lease.
 func (r *aggregatorRig) endLease() {
 	for _, node := range r.nodes {
@@ -192,7 +201,7 @@ func TestGatewayWithoutALeaseDistrustsItsAggregator(t *testing.T) {
 	t.Parallel()
 	for _, keys := range []string{"", "pin"} {
 		r := newAggregatorRig(t, 300*time.Millisecond)
-		r.nodes[0].Send(&wire.Message{Kind: wire.Private, Revision: 1, Text: keys})
+		r.announcePrivate(keys)
 		r.set(mockReply{status: 200, header: http.Header{api.PrivateHeader: {keys}}})
 		r.awaitAggregator(200)
 
@@ -208,7 +217,7 @@ func TestGatewayWithoutALeaseDistrustsItsAggregator(t *testing.T) {
 func TestEarlyArrivalTimeDoesNotExtendTheLease(t *testing.T) {
 	t.Parallel()
 	r := newAggregatorRig(t, ample)
-	r.nodes[0].Send(&wire.Message{Kind: wire.Private, Revision: 1, Text: "pin"})
+	r.announcePrivate("pin")
 	r.set(mockReply{status: 200, header: http.Header{api.PrivateHeader: {"pin"}}})
 	c := &call{req: &http.Request{}, pathID: "13AE742", start: host.Clock()}
 	r.awaitAggregator(200)
@@ -228,8 +237,7 @@ func TestKeysThatArriveWithAFailedReadDiscardTheAggregatorsReply(t *testing.T) {
 
 	r.set(mockReply{status: 200, header: http.Header{api.DisconnectedHeader: {"true"}}})
 	failedRead := func(*Service, *call) response {
-		r.nodes[0].Send(&wire.Message{Kind: wire.Private, Revision: 1, Text: "pin"})
-		fake.Eventually(func() bool { return r.service.Router.Views.Load().Private.Revision == 1 })
+		r.announcePrivate("pin")
 		return problem(api.CodeUnavailable, "")
 	}
 	c := &call{req: &http.Request{}, pathID: "13AE742", start: host.Clock()}

@@ -37,10 +37,27 @@ type lineResult struct {
 // batch sends lines as a batch and returns their results.
 func (r *rig) batch(lines ...string) []lineResult {
 	r.T.Helper()
-	got := r.Must(200, "POST", "/api/user/batch", strings.Join(lines, "\n"))
-	if got.Header.Get("Content-Type") != api.NDJSON {
-		r.T.Errorf("%v", got.Header)
+	all, err := r.tryBatch(lines...)
+	if err != nil {
+		r.T.Fatal(err)
 	}
+	return all
+}
+
+// tryBatch is like batch, but returns an error if the batch as a whole gets 503.
+func (r *rig) tryBatch(lines ...string) ([]lineResult, error) {
+	r.T.Helper()
+	got := r.Do("POST", "/api/user/batch", strings.Join(lines, "\n"))
+	if err := unavailable(got); err != nil {
+		return nil, err
+	}
+	if got.Status != 200 || got.Header.Get("Content-Type") != api.NDJSON {
+		r.T.Fatalf("got %d %v %.300s", got.Status, got.Header, got.Body)
+	}
+	if got.Header.Get("X-Request-Id") == "" || got.Header.Get("Tandem-Nodes-Touched") == "" {
+		r.T.Errorf("missing standard headers: %v", got.Header)
+	}
+
 	all, in := []lineResult{}, json.NewDecoder(strings.NewReader(got.Body))
 	for in.More() {
 		a := lineResult{}
@@ -52,7 +69,7 @@ func (r *rig) batch(lines ...string) []lineResult {
 		}
 		all = append(all, a)
 	}
-	return all
+	return all, nil
 }
 
 // TestABatch checks that each line gets the result of the equivalent single request, in order, and that lines for the
@@ -209,82 +226,112 @@ func TestUsersByTheirIDs(t *testing.T) {
 	}
 }
 
-// TestStalledUserDoesNotBlockOtherLines also checks that a line is not sent once the deadline has passed.
+// stalledBatch has many updates of the user ada, and then the creation of the user "other".
+func stalledBatch() []string {
+	updates := slices.Repeat([]string{`{"op":"update","user":{"id":"13AE742","group":8}}`}, 513)
+	return append(updates, `{"op":"create","user":`+strings.Replace(ada, "13AE742", "other", 1)+`}`)
+}
+
 func TestStalledUserDoesNotBlockOtherLines(t *testing.T) {
-	r, lines, others := newRig(t, 3*time.Second, 20*time.Millisecond), []string{}, atomic.Bool{}
+	r := newRig(t, ample, 20*time.Millisecond)
 	r.Must(201, "POST", "/api/user/", ada)
-	for range 513 {
-		lines = append(lines, `{"op":"update","user":{"id":"13AE742","group":8}}`)
-	}
-	lines = append(lines, `{"op":"create","user":`+strings.Replace(ada, "13AE742", "other", 1)+`}`)
-	for _, lost := range []bool{false, true} {
-		for _, n := range r.nodes {
-			n.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
-				if m.Record.ID == "other" {
-					others.Store(true)
-				}
-				if m.Record.ID != "other" && (lost || !others.Load()) {
-					return fake.Silent, nil
-				}
-				return fake.Respond, nil
-			})
+	var otherArrived atomic.Bool
+	r.hookAll(func(m *wire.Message) (fake.Action, *wire.Message) {
+		if m.Record.ID == "other" {
+			otherArrived.Store(true)
 		}
-		got := r.batch(lines...)
-		if first, last := got[0].Status, got[len(got)-1].Status; lost != (first == 503) || lost != (last == 409) {
-			t.Errorf("lost: %v, the first line %d, the last one %d", lost, first, last)
+		if !otherArrived.Load() {
+			return fake.Silent, nil
 		}
+		return fake.Respond, nil
+	})
+
+	got := r.batch(stalledBatch()...)
+	if first, last := got[0].Status, got[len(got)-1].Status; first != 200 || last != 201 {
+		t.Errorf("got %d for the first line and %d for the last, want 200 and 201", first, last)
 	}
-	asked := map[wire.RequestID]bool{}
-	for _, n := range r.nodes {
-		for _, m := range n.Requests() {
+}
+
+func TestNoLineIsSentAfterTheDeadline(t *testing.T) {
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, 20*time.Millisecond)
+		r.hookAll(func(m *wire.Message) (fake.Action, *wire.Message) {
+			if m.Record.ID != "other" {
+				return fake.Silent, nil
+			}
+			return fake.Respond, nil
+		})
+
+		got, err := r.tryBatch(stalledBatch()...)
+		if err != nil {
+			return err
+		}
+		asked := map[wire.RequestID]bool{}
+		for _, m := range writesSeen(r) {
 			asked[m.Request] = true
 		}
-	}
-	if len(asked) != 2 {
-		t.Errorf("%d lines were asked for, expected one about each user", len(asked))
-	}
+		if got[0].Status != 503 || len(asked) > 2 {
+			t.Errorf("got %d for the first line, and %d lines were sent; want 503, and one line of each user",
+				got[0].Status, len(asked))
+		}
+		if last := got[len(got)-1]; last.Status != 201 || len(asked) < 2 {
+			return fmt.Errorf("got %+v for the other user, and %d lines were sent", last, len(asked))
+		}
+		return nil
+	})
 }
 
 // TestLinesThatAreNotAdmitted checks that lines still queued at the deadline fail without being sent.
 func TestLinesThatAreNotAdmitted(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 2*time.Second, ample) // long enough for the batch itself to be admitted on a busy machine
-	r.occupy(admit.Lines)
-	line := `{"op":"create","user":{"id":"a","name":"a","email":"a","group":1}}`
-	for _, a := range r.batch(line, strings.Replace(line, `"a"`, `"b"`, 1)) {
-		if a.Status != 503 || !strings.Contains(a.Problem.Detail, "was not executed") {
-			t.Errorf("%+v", a)
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, ample)
+		r.occupy(admit.Lines)
+		line := `{"op":"create","user":{"id":"a","name":"a","email":"a","group":1}}`
+		results, err := r.tryBatch(line, strings.Replace(line, `"a"`, `"b"`, 1))
+		for _, a := range results {
+			if a.Status != 503 || !strings.Contains(a.Problem.Detail, "was not executed") {
+				t.Errorf("%+v", a)
+			}
 		}
-	}
-	for _, n := range r.nodes {
-		if saw := n.Requests(); len(saw) > 0 {
-			t.Errorf("%s was asked %+v", n.Name, saw)
+		for _, n := range r.nodes {
+			if saw := n.Requests(); len(saw) > 0 {
+				t.Errorf("%s was asked %+v", n.Name, saw)
+			}
 		}
-	}
+		return err
+	})
 }
 
 // TestLongLinesCostMore checks that fewer long lines are in flight at a time.
 func TestLongLinesCostMore(t *testing.T) {
 	t.Parallel()
-	// The deadline must outlast the parsing of the batch, also on a busy machine.
-	r, lines := newRig(t, 3*time.Second, ample), []string{}
+	var lines []string
 	for i := range 200 {
 		lines = append(lines, fmt.Sprintf(`{"op":"create","user":{"id":"u%d","name":"%s","email":"a","group":1}}`, i,
 			strings.Repeat("a", 7*bytesPerCost)))
 	}
-	for _, n := range r.nodes {
-		n.SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
-	}
-	r.batch(lines...)
-	asked := map[string]bool{}
-	for _, n := range r.nodes {
-		for _, m := range n.Requests() {
+
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, ample)
+		r.hookAll(staySilent)
+		if _, err := r.tryBatch(lines...); err != nil {
+			return err
+		}
+
+		asked := map[string]bool{}
+		for _, m := range writesSeen(r) {
 			asked[m.Record.ID] = true
 		}
-	}
-	if want := len(r.nodes) * admit.LinesPerNode / 8; len(asked) > want || len(asked) <= want-len(r.nodes)*maxWaveCost/8 {
-		t.Errorf("%d lines were under way at once, expected %d", len(asked), want)
-	}
+		want := len(r.nodes) * admit.LinesPerNode / 8
+		if len(asked) > want {
+			t.Errorf("%d lines were under way at once, expected %d", len(asked), want)
+		}
+		if len(asked) <= want-len(r.nodes)*maxWaveCost/8 {
+			return fmt.Errorf("only %d lines were under way at once, expected %d", len(asked), want)
+		}
+		return nil
+	})
 }
 
 // TestWaveCostIsLimited checks that the long lines of one batch cannot take all of the admission gate's capacity. The

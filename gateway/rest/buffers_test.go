@@ -75,17 +75,22 @@ func TestASlowReaderIsCutOff(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/4)
 	r.fillLong(50, 400<<10) // 20 MB in total, more than the socket buffers hold
-	conn, err := net.Dial("tcp", strings.TrimPrefix(r.URL, "http://"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	_ = conn.(*net.TCPConn).SetReadBuffer(4096)
-	fmt.Fprintf(conn, "GET /api/user?limit=1000 HTTP/1.1\r\nHost: x\r\n\r\n")
+	r.service.Config.SlowKB = 1024
+
+	// On a busy machine, a reservation can come and go between two samples. Then another client tries.
 	long, held := `tandem_unread_bytes{size="long"} `, 0.0
-	for r.metric("tandem_slow_clients_total ") == 0 {
-		held = max(held, r.metric(long))
-		time.Sleep(time.Millisecond)
+	for cutOff := 0.0; held == 0 && cutOff < 5; cutOff++ {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(r.URL, "http://"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		_ = conn.(*net.TCPConn).SetReadBuffer(4096)
+		fmt.Fprintf(conn, "GET /api/user?limit=1000 HTTP/1.1\r\nHost: x\r\n\r\n")
+		for r.metric("tandem_slow_clients_total ") == cutOff {
+			held = max(held, r.metric(long))
+			time.Sleep(time.Millisecond)
+		}
 	}
 	if held < 20e6 || held > float64(longBudgetBytes(r.service.Config)) {
 		t.Errorf("%v bytes were held", held)
@@ -97,20 +102,27 @@ func TestASlowReaderIsCutOff(t *testing.T) {
 
 // TestABudgetForLongLists checks that when the budget is exhausted, long lists get 503 and small ones are still served.
 func TestABudgetForLongLists(t *testing.T) {
-	r := newRig(t, 2*time.Second, time.Second)
-	r.fillLong(50, 10<<10)
-	others, refused := reserve(r.service, longBudgetBytes(r.service.Config), host.Clock()+int64(ample))
-	if refused != nil {
-		t.Fatal(refused)
-	}
-	got := r.Must(503, "GET", "/api/user?limit=1000", "")
-	if !strings.Contains(got.Body, "--buffered-mb") || got.Header.Get("Retry-After") == "" ||
-		r.metric("tandem_lists_crowded_total ") != 1 {
-		t.Errorf("%s %v", got.Body, got.Header)
-	}
-	r.Must(200, "GET", "/api/user?limit=2", "")
-	release(others)
-	r.Must(200, "GET", "/api/user?limit=1000", "")
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, deadline/2)
+		r.fillLong(50, 10<<10)
+		others, refused := reserve(r.service, longBudgetBytes(r.service.Config), host.Clock()+int64(ample))
+		if refused != nil {
+			t.Fatal(refused)
+		}
+
+		if err := mentions(r.Must(503, "GET", "/api/user?limit=1000", ""), "--buffered-mb"); err != nil {
+			return err
+		}
+		r.mustShow("tandem_lists_crowded_total 1")
+
+		small := r.Do("GET", "/api/user?limit=2", "")
+		release(others)
+		long := r.Do("GET", "/api/user?limit=1000", "")
+		if small.Status != 200 || long.Status != 200 {
+			return fmt.Errorf("got %d for a small list, and %d for a long one that has room", small.Status, long.Status)
+		}
+		return nil
+	})
 }
 
 // TestBufferBudget checks that reservations are granted in order, that one which times out holds no space and lets the

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -77,65 +78,88 @@ func TestRetryKeepsTheRequestID(t *testing.T) {
 // deadline is never later than the time at which the gateway abandons the attempt.
 func TestDeadlinesAreInTheNodesClock(t *testing.T) {
 	t.Parallel()
+	connecting := host.Clock()
 	r := newRig(t, ample, ample/2)
 	before := host.Clock()
 	r.Must(201, "POST", "/api/user/", ada)
 	after := host.Clock()
+
+	// The gateway may underestimate a node's clock by the round trip that has measured it.
+	maxRoundTrip := after - connecting
 	deadline := writesSeen(r)[0].Deadline - fake.ClockOffset
-	if deadline > after+int64(ample/2) || deadline < before+int64(ample/2)-int64(time.Second) {
+	if deadline > after+int64(ample/2) || deadline < before+int64(ample/2)-int64(time.Second)-maxRoundTrip {
 		t.Errorf("the deadline is %v behind the request's begin", time.Duration(deadline-before))
 	}
 }
 
 func TestPersistentRejectionIsReported(t *testing.T) {
-	r := newRig(t, time.Second, 400*time.Millisecond)
-	id := r.idLedBy(2, "w")
 	for code, text := range map[wire.Code]string{wire.Unavailable: "the backup db-0 cannot be reached",
 		wire.Disk: "no space left on device", wire.Busy: "too many"} {
-		r.nodes[2].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
-			return fake.Reject, &wire.Message{Kind: wire.Error, Code: code, Text: text}
+		withEnoughTime(t, func(deadline time.Duration) error {
+			r := newRig(t, deadline, deadline*2/5)
+			r.nodes[2].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
+				return fake.Reject, &wire.Message{Kind: wire.Error, Code: code, Text: text}
+			})
+
+			got := r.Must(503, "PUT", "/api/user/", `{"id":"`+r.idLedBy(2, "w")+`"}`)
+			tries := len(writesSeen(r))
+			if tries > int(200*deadline.Seconds()) {
+				t.Errorf("code %d: %d tries within %v", code, tries, deadline)
+			}
+			if tries < 2 {
+				return fmt.Errorf("code %d: only %d tries", code, tries)
+			}
+			return mentions(got, text, "db-2")
 		})
-		got := r.Must(503, "PUT", "/api/user/", `{"id":"`+id+`"}`)
-		if !strings.Contains(got.Body, text) || !strings.Contains(got.Body, "db-2") {
-			t.Errorf("code %d: %s names no reason or no node", code, got.Body)
-		}
-		if tries := len(writesSeen(r)); tries < 2 || tries > 200 {
-			t.Errorf("code %d: %d tries within the deadline", code, tries)
-		}
 	}
+}
+
+func TestARequestThatANodeFindsInvalidIsAnInternalError(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
 	r.nodes[2].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.BadRequest, Text: "expected something else"}
 	})
-	if got := r.Must(500, "GET", "/api/user/"+id, ""); !strings.Contains(got.Body, "expected something else") {
-		t.Errorf("%s", got.Body)
+	if err := mentions(r.Must(500, "GET", "/api/user/"+r.idLedBy(2, "w"), ""), "expected something else"); err != nil {
+		t.Error(err)
 	}
 }
 
 func TestUncertainWriteIsReported(t *testing.T) {
-	r := newRig(t, brief, 200*time.Millisecond)
-	id := r.idLedBy(0, "w")
-	r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
-	got := r.Must(503, "DELETE", "/api/user/"+id, "")
-	if !hasCode(got.Body, "uncertain") || !strings.Contains(got.Body, "may have been applied") || !strings.Contains(got.Body, "db-0") ||
-		!strings.Contains(got.Body, router.ErrDeadline.Error()) {
-		t.Errorf("a write that was sent: %s", got.Body)
-	}
-	if got := r.Must(503, "GET", "/api/user/"+id, ""); strings.Contains(got.Body, "may have been applied") {
-		t.Errorf("a read: %s", got.Body)
-	}
-	s, _ := shard.ShardOf(r.service.Router.Layout, id)
-	other := shard.InitialView(r.service.Router.Layout, s).Backup
-	for _, i := range []int{0, other} {
-		r.nodes[i].Stop()
-		r.await(i, false)
-	}
-	got = r.Must(503, "DELETE", "/api/user/"+id, "")
-	named := strings.Contains(got.Body, "db-0 ("+r.service.Router.Members[0].Address+")") ||
-		strings.Contains(got.Body, r.service.Router.Members[other].Address)
-	if !named || !hasCode(got.Body, "unavailable") ||
-		!strings.Contains(got.Body, "cannot be reached") || strings.Contains(got.Body, "may have been applied") {
-		t.Errorf("a write that was never sent: %s", got.Body)
-	}
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, deadline/5)
+		id := r.idLedBy(0, "w")
+		r.nodes[0].SetHook(staySilent)
+
+		if got := r.Must(503, "GET", "/api/user/"+id, ""); strings.Contains(got.Body, "may have been applied") {
+			t.Errorf("a read: %s", got.Body)
+		}
+		got := r.Must(503, "DELETE", "/api/user/"+id, "")
+		return mentions(got, `"code":"uncertain"`, "may have been applied", "db-0", router.ErrDeadline.Error())
+	})
+}
+
+func TestAWriteThatWasNeverSentIsNotUncertain(t *testing.T) {
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, deadline/5)
+		id := r.idLedBy(0, "w")
+		s, _ := shard.ShardOf(r.service.Router.Layout, id)
+		other := shard.InitialView(r.service.Router.Layout, s).Backup
+		for _, i := range []int{0, other} {
+			r.nodes[i].Stop()
+			r.await(i, false)
+		}
+
+		got := r.Must(503, "DELETE", "/api/user/"+id, "")
+		if strings.Contains(got.Body, "may have been applied") {
+			t.Errorf("got %s", got.Body)
+		}
+		members := r.service.Router.Members
+		if mentions(got, "db-0 ("+members[0].Address+")") != nil && mentions(got, members[other].Address) != nil {
+			return fmt.Errorf("no replica is named: %s", got.Body)
+		}
+		return mentions(got, `"code":"unavailable"`, "cannot be reached")
+	})
 }
 
 // TestLateResponseCounts uses a node that responds after the attempt's timeout, but within the deadline.
@@ -155,31 +179,47 @@ func TestLateResponseCounts(t *testing.T) {
 
 // TestADeadNodeBlocksNobody covers both a stopped node and one that accepts connections but never responds.
 func TestADeadNodeBlocksNobody(t *testing.T) {
-	r := newRig(t, time.Second, 50*time.Millisecond)
-	dead, well := r.idLedBy(0, "d"), r.idLedBy(1, "w")
-	r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
-	ended := make(chan int, 64)
-	for range cap(ended) {
-		go func() { ended <- r.Do("GET", "/api/user/"+dead, "").Status }()
-	}
-	r.Must(201, "POST", "/api/user/", `{"id":"`+well+`","name":"n","email":"e","group":1}`)
-	for range 20 {
-		r.Must(200, "GET", "/api/user/"+well, "")
-	}
-	for range cap(ended) {
-		if status := <-ended; status != 503 {
-			t.Errorf("the silent node's user is answered %d", status)
+	const stuck = 64
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, 50*time.Millisecond)
+		dead, well := r.idLedBy(0, "d"), r.idLedBy(1, "w")
+		var late error // the first request that has not had the wanted status
+		expect := func(want int, method, path, body string) {
+			if got := r.Do(method, path, body); got.Status != want && late == nil {
+				late = fmt.Errorf("%s %s: got %d %s, want %d", method, path, got.Status, got.Body, want)
+				if got.Status != 503 {
+					t.Error(late)
+				}
+			}
 		}
-	}
-	address := r.nodes[0].Listener.Addr().String()
-	r.nodes[0].Stop()
-	r.await(0, false)
-	r.Must(200, "GET", "/api/user/"+well, "")
-	r.Must(503, "GET", "/api/user/"+dead, "")
-	r.nodes[0].SetHook(nil)
-	r.nodes[0].Listen(t, address) // the gateway must notice the restart by itself
-	r.await(0, true)
-	r.Must(404, "GET", "/api/user/"+dead, "")
+
+		r.nodes[0].SetHook(staySilent)
+		ended := make(chan int, stuck)
+		for range stuck {
+			go func() { ended <- r.Do("GET", "/api/user/"+dead, "").Status }()
+		}
+		expect(201, "POST", "/api/user/", put(well))
+		for range 20 {
+			expect(200, "GET", "/api/user/"+well, "")
+		}
+		for range stuck {
+			if status := <-ended; status != 503 {
+				t.Errorf("the silent node's user is answered %d", status)
+			}
+		}
+
+		address := r.nodes[0].Listener.Addr().String()
+		r.nodes[0].Stop()
+		r.await(0, false)
+		expect(200, "GET", "/api/user/"+well, "")
+		r.Must(503, "GET", "/api/user/"+dead, "")
+
+		r.nodes[0].SetHook(nil)
+		r.nodes[0].Listen(t, address) // the gateway must notice the restart by itself
+		r.await(0, true)
+		expect(404, "GET", "/api/user/"+dead, "")
+		return late
+	})
 }
 
 func TestHealth(t *testing.T) {
@@ -210,7 +250,7 @@ func TestHealth(t *testing.T) {
 
 // TestRejectedHandshakeIsReported checks that the node and its reason are reported.
 func TestRejectedHandshakeIsReported(t *testing.T) {
-	r := newRig(t, 150*time.Millisecond, 50*time.Millisecond)
+	r := newRig(t, ample, ample/2)
 	members := slices.Clone(r.service.Router.Members)
 	members[1].Address, members[2].Address = members[2].Address, members[1].Address // a wrong --nodes
 	service := r.another(r.service.Router.Config, members).service
@@ -228,18 +268,15 @@ func TestMetrics(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	r.Must(404, "GET", "/api/user/nobody", "")
+	r.mustShow(`tandem_requests_total{operation="get",status="404"} 1`, // which is the last to count the request
+		`tandem_links_up{node="db-0"} 2`, `tandem_links_up{node="db-1"} 2`, `tandem_links_up{node="db-2"} 2`)
+
 	body := r.Must(200, "GET", "/metrics", "").Body
-	for _, want := range []string{`tandem_requests_total{operation="get",status="404"} 1`,
-		`tandem_nodes_touched_count{operation="get"} 1`, `tandem_retries_total{reason="silence"} 0`,
+	for _, want := range []string{`tandem_nodes_touched_count{operation="get"} 1`, `tandem_retries_total{reason="silence"} 0`,
 		`tandem_tries_bucket{le="1"} 1`, `tandem_view_changes_total{reason="takeover"} 0`, `tandem_build_info{`,
 		`tandem_request_seconds_count{operation="get"`} {
 		if !strings.Contains(body, want) {
 			t.Errorf("no %s", want)
-		}
-	}
-	for _, name := range []string{"db-0", "db-1", "db-2"} {
-		if !strings.Contains(body, `tandem_links_up{node="`+name+`"} 2`) {
-			t.Errorf("no state of the connections to %s", name)
 		}
 	}
 }

@@ -67,20 +67,14 @@ func TestANodeOfAnotherClusterGetsNoRequest(t *testing.T) {
 	if !slices.Equal(router.CurrentViews(r.service.Router.Views).Views, before) {
 		t.Error("the views of another cluster were believed")
 	}
-	for path, want := range map[string]string{
-		"/metrics": `tandem_links_refused{node="db-1",reason="incarnation"} 2`, "/healthz": `"refused":"incarnation"`,
-	} {
-		if got := string(r.Do("GET", path, "").Body); !strings.Contains(got, want) {
-			t.Errorf("%s does not have %s: %s", path, want, got)
-		}
+	r.mustShow(`tandem_links_refused{node="db-1",reason="incarnation"} 2`)
+	if err := mentions(r.Do("GET", "/healthz", ""), `"refused":"incarnation"`); err != nil {
+		t.Error(err)
 	}
 	r.nodes[1].SendViews(nil)
 	r.nodes[1].SetIncarnation([16]byte{1})
 	r.await(1, true)
-	got := r.Do("GET", "/metrics", "").Body
-	if !strings.Contains(got, `tandem_links_refused{node="db-1",reason="incarnation"} 0`) {
-		t.Error("it still counts as refused")
-	}
+	r.mustShow(`tandem_links_refused{node="db-1",reason="incarnation"} 0`)
 }
 
 // TestRecreatedClusterIsFollowed checks that the gateway switches to the cluster of a majority of nodes, and discards

@@ -3,7 +3,6 @@ package rest
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -43,24 +42,25 @@ func TestCountsAfterUnannouncedFailover(t *testing.T) {
 	for _, how := range []string{"deaf", "silent", "gone"} {
 		for dead := range 3 {
 			t.Run(fmt.Sprintf("db-%d %s", dead, how), func(t *testing.T) {
-				r := newRigWithNodeTimeout(t, 3*time.Second, 20*time.Millisecond, 80*time.Millisecond)
-				r.store.Fill(100)
-				r.store.SetViews(fake.Without(dead))
-				switch how {
-				case "deaf":
-					r.nodes[dead].SetDeaf(true)
-				case "silent":
-					r.nodes[dead].SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
-				case "gone":
-					r.nodes[dead].Stop()
-				}
-				got := r.Must(200, "GET", "/api/user/count", "")
-				if touched, _ := strconv.Atoi(got.Header.Get("Tandem-Nodes-Touched")); got.Body != "{\"count\":100}\n" || touched != 2 {
-					t.Errorf("%s, %d nodes touched", got.Body, touched)
-				}
-				if ids, _, _ := r.page("/api/user?limit=1000"); !slices.Equal(ids, r.everyone()) {
-					t.Errorf("%d users", len(ids))
-				}
+				withEnoughTime(t, func(deadline time.Duration) error {
+					r := newRigWithNodeTimeout(t, deadline, deadline/50, deadline/12)
+					r.store.Fill(100)
+					r.store.SetViews(fake.Without(dead))
+					switch how {
+					case "deaf":
+						r.nodes[dead].SetDeaf(true)
+					case "silent":
+						r.nodes[dead].SetHook(staySilent)
+					case "gone":
+						r.nodes[dead].Stop()
+					}
+
+					touched, err := r.countAndListAll()
+					if err == nil && touched != 2 {
+						t.Errorf("%d nodes touched", touched)
+					}
+					return err
+				})
 			})
 		}
 	}

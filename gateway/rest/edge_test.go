@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -60,22 +61,26 @@ func TestPanicsAreCounted(t *testing.T) {
 
 // TestSlowUploadDoesNotUseTheDeadline checks that the deadline begins after the body has arrived.
 func TestSlowUploadDoesNotUseTheDeadline(t *testing.T) {
-	r := newRig(t, time.Second, 400*time.Millisecond)
-	in, out := io.Pipe()
-	go func() {
-		_, _ = io.WriteString(out, ada[:10])
-		time.Sleep(1100 * time.Millisecond)
-		_, _ = io.WriteString(out, ada[10:])
-		out.Close()
-	}()
-	response, err := http.Post(r.URL+"/api/user/", "application/json", in)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	if response.StatusCode != 201 {
-		t.Errorf("status %d", response.StatusCode)
-	}
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, deadline/2)
+		in, out := io.Pipe()
+		go func() {
+			_, _ = io.WriteString(out, ada[:10])
+			time.Sleep(deadline + deadline/10)
+			_, _ = io.WriteString(out, ada[10:])
+			out.Close()
+		}()
+
+		response, err := http.Post(r.URL+"/api/user/", "application/json", in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		if response.StatusCode != 201 {
+			return fmt.Errorf("got status %d", response.StatusCode)
+		}
+		return nil
+	})
 }
 
 func TestInvalidQueries(t *testing.T) {

@@ -1,8 +1,10 @@
 package rest
 
 import (
+	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -175,33 +177,34 @@ func TestWalkSkipsEmptiedShards(t *testing.T) {
 
 // TestListsAreBounded checks that an excess list waits no longer than its deadline, and uses a slot that becomes free.
 func TestListsAreBounded(t *testing.T) {
-	r := newRig(t, brief, ample)
-	for range cap(r.service.lists) {
-		r.service.lists <- struct{}{}
-	}
-	if got := r.Must(503, "GET", "/api/user", ""); !strings.Contains(got.Body, "lists") {
-		t.Errorf("%s", got.Body)
-	}
-	<-r.service.lists
-	if !fake.Eventually(func() bool { return r.Do("GET", "/api/user", "").Status == 200 }) {
-		t.Fatal("no list is answered")
-	}
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, ample)
+		for range cap(r.service.lists) {
+			r.service.lists <- struct{}{}
+		}
+		if err := mentions(r.Must(503, "GET", "/api/user", ""), "lists"); err != nil {
+			return err
+		}
+
+		<-r.service.lists
+		if got := r.Do("GET", "/api/user", ""); got.Status != 200 {
+			return fmt.Errorf("with a free slot: got %d %s", got.Status, got.Body)
+		}
+		return nil
+	})
 }
 
 // TestTruncatedAttemptHidesNoError checks that an attempt cut short by the deadline does not replace an earlier error.
 func TestTruncatedAttemptHidesNoError(t *testing.T) {
-	r := newRig(t, time.Second, ample)
-	id := r.idLedBy(0, "w")
-	asked := make(chan struct{}, 1)
-	r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
-		select {
-		case asked <- struct{}{}:
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, ample)
+		var asked atomic.Bool
+		r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
+			if asked.Swap(true) {
+				return fake.Silent, nil
+			}
 			return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "the true reason"}
-		default:
-			return fake.Silent, nil
-		}
+		})
+		return mentions(r.Must(503, "GET", "/api/user/"+r.idLedBy(0, "w"), ""), "the true reason")
 	})
-	if got := r.Must(503, "GET", "/api/user/"+id, ""); !strings.Contains(got.Body, "the true reason") {
-		t.Errorf("%s", got.Body)
-	}
 }

@@ -163,15 +163,19 @@ func TestIDsWithoutAuthenticationAreAsReleased(t *testing.T) {
 }
 
 func TestWaitForAKeyIsNotPartOfTheDeadline(t *testing.T) {
-	const deadline = 2 * time.Second
-	r := newRig(t, deadline, deadline/2)
-	lookup := openLookup(t, r)
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, deadline/2)
+		lookup := openLookup(t, r)
 
-	gateway := withLookup(t, r, func(sent string) (auth.Token, error) {
-		time.Sleep(deadline)
-		token, err := lookup(sent)
-		token.Waited = true
-		return token, err
+		gateway := withLookup(t, r, func(sent string) (auth.Token, error) {
+			time.Sleep(deadline)
+			token, err := lookup(sent)
+			token.Waited = true
+			return token, err
+		})
+		if got := gateway.Do("POST", "/api/user/", ada, "Authorization", "Bearer shop"); got.Status != 201 {
+			return fmt.Errorf("got %d %s", got.Status, got.Body)
+		}
+		return nil
 	})
-	gateway.Must(201, "POST", "/api/user/", ada, "Authorization", "Bearer shop")
 }

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -32,7 +33,12 @@ func resolve(t testing.TB, base, reference string) string {
 // page fetches one page, and returns its ids and the relations in its Link header.
 func (r *rig) page(path string) ([]string, map[string]string, gatewaytest.Result) {
 	r.T.Helper()
-	got := r.Must(200, "GET", path, "")
+	return r.parsePage(path, r.Must(200, "GET", path, ""))
+}
+
+// parsePage returns the same as page, given the response.
+func (r *rig) parsePage(path string, got gatewaytest.Result) ([]string, map[string]string, gatewaytest.Result) {
+	r.T.Helper()
 	var users []struct{ ID string }
 	if err := json.Unmarshal([]byte(got.Body), &users); err != nil {
 		r.T.Fatalf("%v in %.200q", err, got.Body)
@@ -139,36 +145,54 @@ func TestWalkContinuesAfterDeletedUser(t *testing.T) {
 	}
 }
 
+// countAndListAll checks that a count and a list find every user, and returns how many nodes the count has touched. It
+// returns an error if either request gets 503.
+func (r *rig) countAndListAll() (touched int, err error) {
+	r.T.Helper()
+	const path = "/api/user?limit=1000"
+	count, list := r.Do("GET", "/api/user/count", ""), r.Do("GET", path, "")
+	if err := errors.Join(unavailable(count), unavailable(list)); err != nil {
+		return 0, err
+	}
+
+	want := r.everyone()
+	if count.Status != 200 || count.Body != fmt.Sprintf("{\"count\":%d}\n", len(want)) {
+		r.T.Errorf("got %d %s, want a count of %d", count.Status, count.Body, len(want))
+	}
+	if ids, _, _ := r.parsePage(path, list); list.Status != 200 || !slices.Equal(ids, want) {
+		r.T.Errorf("got %d with %d users, want %d users", list.Status, len(ids), len(want))
+	}
+	touched, _ = strconv.Atoi(count.Header.Get("Tandem-Nodes-Touched"))
+	return touched, nil
+}
+
 // TestOneNodeDown checks that count and list find every user on the two remaining nodes, and that an unresponsive node
 // costs at most a third of the deadline.
 func TestOneNodeDown(t *testing.T) {
 	for i := range 3 {
 		for _, how := range []string{"gone", "silent", "refuses"} {
 			t.Run(fmt.Sprintf("db-%d %s", i, how), func(t *testing.T) {
-				deadline := ample
-				if how == "silent" {
-					deadline = 3 * time.Second // each query to the silent node waits a third of this
-				}
-				r := newRig(t, deadline, 50*time.Millisecond)
-				r.store.Fill(200)
-				switch how {
-				case "gone":
-					r.nodes[i].Stop()
-					r.await(i, false)
-				case "silent":
-					r.nodes[i].SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
-				case "refuses":
-					r.nodes[i].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
-						return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "not now"}
-					})
-				}
-				got := r.Must(200, "GET", "/api/user/count", "")
-				if touched, _ := strconv.Atoi(got.Header.Get("Tandem-Nodes-Touched")); got.Body != "{\"count\":200}\n" || touched < 1 || touched > 2 {
-					t.Errorf("%s, %d nodes touched", got.Body, touched)
-				}
-				if ids, _, _ := r.page("/api/user?limit=1000"); !slices.Equal(ids, r.everyone()) {
-					t.Errorf("%d users", len(ids))
-				}
+				withEnoughTime(t, func(deadline time.Duration) error {
+					r := newRig(t, deadline, 50*time.Millisecond)
+					r.store.Fill(200)
+					switch how {
+					case "gone":
+						r.nodes[i].Stop()
+						r.await(i, false)
+					case "silent":
+						r.nodes[i].SetHook(staySilent)
+					case "refuses":
+						r.nodes[i].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
+							return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "not now"}
+						})
+					}
+
+					touched, err := r.countAndListAll()
+					if err == nil && touched != 1 && touched != 2 {
+						t.Errorf("%d nodes touched", touched)
+					}
+					return err
+				})
 			})
 		}
 	}
@@ -177,16 +201,19 @@ func TestOneNodeDown(t *testing.T) {
 // TestTwoNodesDown leaves some shards without a replica. Unless a node returns in time, the response arrives at the
 // deadline and names a missing node.
 func TestTwoNodesDown(t *testing.T) {
-	r := newRig(t, brief, 50*time.Millisecond)
-	for _, i := range []int{0, 1} {
-		r.nodes[i].Stop()
-		r.await(i, false)
-	}
-	for _, path := range []string{"/api/user/count", "/api/user"} {
-		if got := r.Must(503, "GET", path, ""); !strings.Contains(got.Body, "db-0") && !strings.Contains(got.Body, "db-1") {
-			t.Errorf("%s: %s", path, got.Body)
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, 50*time.Millisecond)
+		for _, i := range []int{0, 1} {
+			r.nodes[i].Stop()
+			r.await(i, false)
 		}
-	}
+		for _, path := range []string{"/api/user/count", "/api/user"} {
+			if got := r.Must(503, "GET", path, ""); !strings.Contains(got.Body, "db-0") && !strings.Contains(got.Body, "db-1") {
+				return fmt.Errorf("%s names no missing node: %s", path, got.Body)
+			}
+		}
+		return nil
+	})
 }
 
 func TestTransientFailureOfAllNodes(t *testing.T) {
@@ -209,11 +236,10 @@ func TestTransientFailureOfAllNodes(t *testing.T) {
 // TestASlowListKeepsTheDeadline has a node send many pages, each within the attempt timeout. The request must still end
 // at its deadline.
 func TestASlowListKeepsTheDeadline(t *testing.T) {
-	r := newRig(t, brief, ample)
-	r.store.Fill(1000)
-	r.store.MaxPage, r.store.Pause = 1, 20*time.Millisecond // about 40 users per shard, sent one at a time
-	if got := r.Must(503, "GET", "/api/user?limit=1000", ""); !strings.Contains(got.Body,
-		"no response within the deadline: db-") {
-		t.Errorf("%s", got.Body)
-	}
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, ample)
+		r.store.Fill(1000)
+		r.store.MaxPage, r.store.Pause = 1, deadline/50 // about 40 users per shard, sent one at a time
+		return mentions(r.Must(503, "GET", "/api/user?limit=1000", ""), "no response within the deadline: db-")
+	})
 }

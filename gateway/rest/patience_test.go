@@ -45,6 +45,8 @@ func respondSlowly(*wire.Message) (fake.Action, *wire.Message) {
 	return fake.Respond, nil
 }
 
+func staySilent(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil }
+
 func lackLease(*wire.Message) (fake.Action, *wire.Message) {
 	return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "no lease"}
 }

@@ -3,6 +3,7 @@ package rest
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -90,15 +91,20 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 
 // TestAFailedRequestIsLoggedOnce checks that a failure is logged once, whatever the threshold for slow requests.
 func TestAFailedRequestIsLoggedOnce(t *testing.T) {
-	r := newRig(t, brief, 50*time.Millisecond)
-	for _, n := range r.nodes {
-		n.SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
-	}
 	for _, slow := range []time.Duration{0, time.Hour} {
-		lines := logOf(t, r, slow, httptest.NewRequest("GET", "/api/user/x", nil))
-		if len(lines) != 1 || lines[0]["msg"] != "request failed" || lines[0]["reason"] == nil ||
-			lines[0]["spent"].(map[string]any)["silence"] != lines[0]["took"] {
-			t.Errorf("found %v", lines)
-		}
+		withEnoughTime(t, func(deadline time.Duration) error {
+			r := newRig(t, deadline, 50*time.Millisecond)
+			r.hookAll(staySilent)
+
+			lines := logOf(t, r, slow, httptest.NewRequest("GET", "/api/user/x", nil))
+			if len(lines) != 1 || lines[0]["msg"] != "request failed" || lines[0]["reason"] == nil {
+				t.Fatalf("found %v", lines)
+			}
+			spent, _ := lines[0]["spent"].(map[string]any)
+			if spent == nil || spent["silence"] != lines[0]["took"] {
+				return fmt.Errorf("not all time was spent in waiting for the nodes: %v", lines)
+			}
+			return nil
+		})
 	}
 }

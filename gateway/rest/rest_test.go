@@ -18,7 +18,7 @@ const ada = `{"id":"13AE742","name":"Ada","email":"ada@example.org","group":7}`
 // ample is a timeout that these tests never reach.
 const ample = 20 * time.Second
 
-// brief is a deadline that a test waits out. A busy machine could use up a shorter one before the request has begun.
+// brief is a deadline that a test waits out. If anything must happen before it, use withEnoughTime.
 const brief = time.Second
 
 func TestOneUser(t *testing.T) {

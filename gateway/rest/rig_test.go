@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,15 +21,13 @@ import (
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
-	"tandem/internal/host"
 	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"
 )
 
-// rig is a gateway in front of fake nodes. Tests with a rig run in parallel, unless other tests could make them miss a
-// deadline of a second or less, or a rate limit's interval.
+// rig is a gateway in front of fake nodes. Tests with a rig run in parallel, unless they have short timeouts.
 type rig struct {
 	gatewaytest.Client
 	service *Service
@@ -68,7 +67,7 @@ func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool, m
 	t.Cleanup(func() { admission.StopIntake(intake) })
 
 	r.service = Start(Service{
-		Config: Config{Deadline: deadline, SlowRequest: time.Hour, Lists: 32, Scans: 2, ScanDeadline: time.Hour, UnreadMB: 64, SlowKB: 1024},
+		Config: Config{Deadline: deadline, SlowRequest: time.Hour, Lists: 32, Scans: 2, ScanDeadline: time.Hour, UnreadMB: 64, SlowKB: 1},
 		Router: nodes, Monitor: admin.StartMonitor(nodes, nil, certs.Source{}, "", m, &gate.LateAt, log), Gate: gate, Intake: intake,
 		Draining: make(chan struct{}), Metrics: m, Log: log})
 	handler, stopping := Routes(r.service), make(chan struct{})
@@ -87,8 +86,60 @@ func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool, m
 	for i := range r.nodes {
 		r.await(i, true)
 	}
-	router.AwaitConstraints(nodes, host.Clock()+int64(deadline)) // later views then count as changes
+	if !fake.Eventually(func() bool { return nodes.Views.Load().Heard }) { // later views then count as changes
+		t.Fatal("no node has sent its views")
+	}
 	return r
+}
+
+// withEnoughTime runs a test that waits out a deadline, before which something must have happened. No deadline is long
+// enough for that on every machine. So the test returns an error that says what has not happened in time, and is
+// repeated with twice the deadline. It reports to t, and so fails at once, whatever slowness cannot explain.
+func withEnoughTime(t *testing.T, test func(deadline time.Duration) error) {
+	t.Helper()
+	for deadline := brief; ; deadline *= 2 {
+		err := test(deadline)
+		if err == nil {
+			return
+		}
+		if deadline*2 > ample {
+			t.Fatalf("even with a deadline of %v: %v", deadline, err)
+		}
+		t.Logf("with a deadline of %v: %v", deadline, err)
+	}
+}
+
+// mentions returns an error unless a response's body contains all the texts.
+func mentions(got gatewaytest.Result, texts ...string) error {
+	for _, text := range texts {
+		if !strings.Contains(got.Body, text) {
+			return fmt.Errorf("got %d %s, want it to mention %q", got.Status, got.Body, text)
+		}
+	}
+	return nil
+}
+
+// unavailable returns an error if a response is a 503.
+func unavailable(got gatewaytest.Result) error {
+	if got.Status == http.StatusServiceUnavailable {
+		return fmt.Errorf("got 503 %s", got.Body)
+	}
+	return nil
+}
+
+// mustShow polls until the metrics have all the lines. A request is counted only after its response has been sent, and
+// an event only after the gateway has acted on it.
+func (r *rig) mustShow(lines ...string) {
+	r.T.Helper()
+	var missing []string
+	shown := fake.Eventually(func() bool {
+		text := r.Must(200, "GET", "/metrics", "").Body
+		missing = slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return strings.Contains(text, line+"\n") })
+		return len(missing) == 0
+	})
+	if !shown {
+		r.T.Errorf("the metrics lack %q", missing)
+	}
 }
 
 // byLibrary serves all requests through net/http, so that the same tests show that it responds like the front.

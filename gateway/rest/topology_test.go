@@ -169,12 +169,7 @@ func TestGatewayFollowsGrowth(t *testing.T) {
 
 	r.checkServes("a")
 	r.checkListed("db-0", "db-1", "db-2", "db-3")
-	body := r.Do("GET", "/metrics", "").Body
-	for _, want := range []string{`tandem_links_up{node="db-3"} 2`, `tandem_view_changes_total{reason="moved"} 12`} {
-		if !strings.Contains(body, want) {
-			t.Errorf("/metrics lacks %s", want)
-		}
-	}
+	r.mustShow(`tandem_links_up{node="db-3"} 2`, `tandem_view_changes_total{reason="moved"} 12`)
 }
 
 func TestJoiningNodeThatHasNotStartedRaisesNoAlarm(t *testing.T) {

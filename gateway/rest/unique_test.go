@@ -62,9 +62,7 @@ func TestAConflictHasACodeAndNamesItsField(t *testing.T) {
 			t.Errorf("%s %s: got %s, want %s", c.method, c.body, got, c.want)
 		}
 	}
-	if got := r.metric(`tandem_requests_total{operation="update",status="409"} `); got != 3 {
-		t.Errorf("got %v updates with 409 in the metrics, want 3", got)
-	}
+	r.mustShow(`tandem_requests_total{operation="update",status="409"} 3`)
 
 	for _, op := range []string{"update", "replace"} {
 		if got := r.mustLine(409, lineOf(op, account("b", "a@x", "b")), "email"); got.Problem.Code != api.CodeNotUnique {

@@ -32,12 +32,17 @@ func requestsOf(n *fake.Node) (all []wire.RequestID) {
 
 func put(id string) string { return `{"id":"` + id + `","name":"n","email":"e","group":1}` }
 
-// viewChanges returns how many view changes of any kind the gateway has counted.
-func (r *rig) viewChanges() (n float64) {
+// viewChanges returns how many view changes of any kind the gateway has counted. It waits for at least want,
+// because the gateway counts a change only after it has taken effect.
+func (r *rig) viewChanges(want float64) (n float64) {
 	r.T.Helper()
-	for _, change := range shard.ViewChangeNames {
-		n += r.metric(`tandem_view_changes_total{reason="` + change + `"} `)
-	}
+	fake.Eventually(func() bool {
+		n = 0
+		for _, change := range shard.ViewChangeNames {
+			n += r.metric(`tandem_view_changes_total{reason="` + change + `"} `)
+		}
+		return n >= want
+	})
 	return n
 }
 
@@ -60,7 +65,7 @@ func TestAnnouncedViewsAreUsed(t *testing.T) {
 		leader.SetHook(nil)
 	}
 	// The initial views do not count as changes.
-	if n := r.viewChanges(); n != 72 || r.metric(`tandem_tries_bucket{le="1"} `) != 6 {
+	if n := r.viewChanges(72); n != 72 || r.metric(`tandem_tries_bucket{le="1"} `) != 6 {
 		t.Errorf("%v changes of views are counted, expected 72, or a request needed two tries", n)
 	}
 }
@@ -110,57 +115,71 @@ func TestNotLeaderLeadsToTheOtherReplica(t *testing.T) {
 func TestBothReplicasDown(t *testing.T) {
 	for _, how := range []string{"deaf", "silent", "gone", "not leader"} {
 		t.Run(how, func(t *testing.T) {
-			silence := ample
-			if how == "deaf" {
-				silence = 80 * time.Millisecond
-			}
-			r := newRigWithNodeTimeout(t, brief, 50*time.Millisecond, silence)
-			id := r.idLedBy(1, "v")
-			leader, backup := r.replicas(id)
-			for _, n := range []*fake.Node{leader, backup} {
-				switch how {
-				case "deaf":
-					n.SetDeaf(true)
-				case "silent":
-					n.SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
-				case "gone":
-					n.Stop()
-				case "not leader":
-					n.SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
-						return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.NotLeader, Text: "who knows"}
-					})
-				}
-			}
-			began := time.Now()
-			got := r.Must(503, "DELETE", "/api/user/"+id, "")
-			if took := time.Since(began); took > fake.MaxWait {
-				t.Errorf("it took %v", took)
-			}
-			if !strings.Contains(got.Body, leader.Name) && !strings.Contains(got.Body, backup.Name) {
-				t.Errorf("no node is named: %s", got.Body)
-			}
-			connected := how == "silent" || how == "not leader"
-			if connected && (len(leader.Requests()) == 0 || len(backup.Requests()) == 0) {
-				t.Errorf("the leader was asked %d times, the backup %d times", len(leader.Requests()), len(backup.Requests()))
-			}
-			if most := int(180 * brief.Seconds()); len(leader.Requests()) > most || len(backup.Requests()) > most {
-				t.Errorf("a busy loop: the leader was asked %d times, the backup %d times", len(leader.Requests()), len(backup.Requests()))
-			}
+			withEnoughTime(t, func(deadline time.Duration) error { return testBothReplicasDown(t, how, deadline) })
 		})
 	}
 }
 
+func testBothReplicasDown(t *testing.T, how string, deadline time.Duration) error {
+	silence := ample
+	if how == "deaf" {
+		silence = deadline / 12
+	}
+	r := newRigWithNodeTimeout(t, deadline, 50*time.Millisecond, silence)
+	id := r.idLedBy(1, "v")
+	leader, backup := r.replicas(id)
+	for _, n := range []*fake.Node{leader, backup} {
+		switch how {
+		case "deaf":
+			n.SetDeaf(true)
+		case "silent":
+			n.SetHook(staySilent)
+		case "gone":
+			n.Stop()
+		case "not leader":
+			n.SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
+				return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.NotLeader, Text: "who knows"}
+			})
+		}
+	}
+
+	began := time.Now()
+	got := r.Must(503, "DELETE", "/api/user/"+id, "")
+	if took := time.Since(began); took > fake.MaxWait {
+		t.Errorf("it took %v", took)
+	}
+	atLeader, atBackup := len(leader.Requests()), len(backup.Requests())
+	if max(atLeader, atBackup) > int(180*deadline.Seconds()) {
+		t.Errorf("a busy loop: the leader was asked %d times, the backup %d times", atLeader, atBackup)
+	}
+
+	if !strings.Contains(got.Body, leader.Name) && !strings.Contains(got.Body, backup.Name) {
+		return fmt.Errorf("no node is named: %s", got.Body)
+	}
+	if connected := how == "silent" || how == "not leader"; connected && min(atLeader, atBackup) == 0 {
+		return fmt.Errorf("the leader was asked %d times, the backup %d times", atLeader, atBackup)
+	}
+	return nil
+}
+
 // TestUnresponsiveNodeGetsFewAttempts checks that a request has at most two attempts in flight at a node.
 func TestUnresponsiveNodeGetsFewAttempts(t *testing.T) {
-	r := newRig(t, time.Second, 20*time.Millisecond)
-	id := r.idLedBy(1, "v")
-	leader, _ := r.replicas(id)
-	// The leader still responds to pings, so its connections stay open.
-	leader.SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })
-	r.Must(503, "GET", "/api/user/"+id, "")
-	if n := len(leader.Requests()); n != router.MaxAttemptsPerNode {
-		t.Errorf("it was asked %d times", n)
-	}
+	withEnoughTime(t, func(deadline time.Duration) error {
+		r := newRig(t, deadline, 20*time.Millisecond)
+		id := r.idLedBy(1, "v")
+		leader, _ := r.replicas(id)
+		leader.SetHook(staySilent) // it still responds to pings, so its connections stay open
+
+		r.Must(503, "GET", "/api/user/"+id, "")
+		n := len(leader.Requests())
+		if n > router.MaxAttemptsPerNode {
+			t.Errorf("it was asked %d times", n)
+		}
+		if n < router.MaxAttemptsPerNode {
+			return fmt.Errorf("it was asked only %d times", n)
+		}
+		return nil
+	})
 }
 
 // TestEarlierAttemptsOutcomeCounts delivers the outcome of an abandoned attempt while the gateway waits for the other
@@ -203,7 +222,7 @@ func TestStaleAndForeignViewsAreIgnored(t *testing.T) {
 	r.nodes[1].SendViews(r.store.Current())
 	r.awaitViews()
 	// All 24 views were swapped, and then only those of the 16 shards with a replica on node 0 have changed.
-	if n := r.viewChanges(); n != 40 {
+	if n := r.viewChanges(40); n != 40 {
 		t.Errorf("%v changes of views were taken, expected 40", n)
 	}
 }
