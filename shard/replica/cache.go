@@ -38,8 +38,8 @@ const (
 	evictEvery = 8
 )
 
-// slotOf returns the slot that has the hash of an id, or else the slot to fill with it. It uses the low bits, because
-// the high bits select the shard.
+// slotOf returns the slot that has the hash of an id, or else the slot to fill with it. The candidates are a pair of
+// rows, 2k and 2k+1. The low bits of the hash select the pair, because the high bits select the shard.
 func slotOf(rows []Row, hash uint64) *Row {
 	i := int(uint32(hash) % uint32(len(rows)))
 	first, second := &rows[i], &rows[min(i^1, len(rows)-1)]
@@ -94,7 +94,11 @@ func Cached(r *State, id string) *shard.Record {
 // from a disk read, because a write may have changed the user during the read (rule R1).
 func cacheUser(r *State, e *Event, serving bool) {
 	c := &r.Cache
-	if !e.Exists || e.Unread || e.Began > 0 || !serving || r.View.Leader != r.Self || c.Size == 0 {
+	fromFile := e.Unread || e.Began > 0
+	if !e.Exists || fromFile {
+		return
+	}
+	if !serving || r.View.Leader != r.Self || c.Size == 0 {
 		return
 	}
 

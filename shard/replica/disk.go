@@ -38,7 +38,7 @@ func onDiskStored(r *State, e *Event, out []Effect) []Effect {
 		return out
 	}
 
-	if r.Log.Applied < r.Leading.Takeover {
+	if r.Log.Applied < r.Leading.Takeover { // until now, this new leader may have lacked acknowledged writes (rule R10)
 		r.CompleteSince = e.Now
 	}
 	repeated := e.Kind == DiskStored && e.LSN <= r.Log.Applied
@@ -120,17 +120,6 @@ func Unwritten(r *State, id string) (current shard.Record, exists, known bool) {
 	}
 
 	return shard.RecordOf(entry), true, true
-}
-
-// ScanFrom returns the LSN that RocksDB must reach before a scan that is requested now may be opened. The scan then
-// includes every write that was stored at the time of the request.
-func ScanFrom(r *State) uint64 { return r.Log.Applied }
-
-// LacksForScan reports whether a scan must still wait for RocksDB to receive earlier writes. from is the result of
-// ScanFrom when the scan was requested. If the replica was wiped since then, the scan does not wait, because it will be
-// refused.
-func LacksForScan(r *State, from uint64) bool {
-	return r.Log.Overlay.Written < from && from <= r.Log.Applied
 }
 
 // exposeStored makes the entries up to the applied LSN visible to readers.

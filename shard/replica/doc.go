@@ -3,5 +3,5 @@
 // docs/internals/rules.md explains the invariants (I1 to I6) and rules (R1 and up) that the comments cite.
 //
 // Read state.go and step.go first. A write then passes through write.go, leader.go, backup.go and disk.go, and gets its
-// response in serve.go.
+// response in respond.go.
 package replica

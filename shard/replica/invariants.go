@@ -142,14 +142,28 @@ func checkLeader(before, after *State) error {
 			last, leading.Sequenced)
 	}
 
+	return checkSubmitted(before, after)
+}
+
+// checkSubmitted checks that a leader has submitted to its own disk only the entries that a second node has stored,
+// where the view requires that.
+func checkSubmitted(before, after *State) error {
+	submitted := after.Log.Submitted
+	if submitted <= before.Log.Submitted {
+		return nil
+	}
+
 	acked := uint64(0)
 	if after.Stream.Agreed {
 		acked = after.Stream.PeerStored
 	}
-	unacked := submitted > before.Log.Submitted && submitted > acked
+	unacked := submitted > acked
 
-	switch w := after.Witness; {
-	case w != nil && submitted > before.Log.Submitted && submitted > w.Ahead && (!w.Level || submitted > w.Stored):
+	w := after.Witness
+	needsWitnessAck := w != nil && submitted > w.Ahead // the entries up to Ahead come from the witness (rule R94)
+
+	switch {
+	case needsWitnessAck && (!w.Level || submitted > w.Stored):
 		return fmt.Errorf("R43: the leader submitted LSN %d to its disk, but its witness has acked only up to LSN %d", submitted, w.Stored)
 	case unacked && after.View.InSync:
 		return fmt.Errorf("I1: the leader submitted LSN %d to its disk, but its in-sync backup has acked only up to LSN %d", submitted, acked)

@@ -66,7 +66,8 @@ func submit(r *State, now int64, out []Effect) []Effect {
 	case r.Witness != nil:
 		// The witness stores first, in the backup's place (rule R43). While the backup is being readmitted, the leader
 		// stores no new writes until the view changes (rule R48).
-		if r.Witness.Level && !r.Repair.AckRequired && !r.Repair.CatchUp.Holds && now >= r.FreeFrom {
+		heldForBackup := r.Repair.AckRequired || r.Repair.CatchUp.Holds
+		if r.Witness.Level && !heldForBackup && now >= r.FreeFrom {
 			until = min(r.Witness.Stored, r.Leading.Sequenced)
 		}
 	case r.Repair.AckRequired:
@@ -109,6 +110,7 @@ func onBackupResponse(r *State, e *Event, out []Effect) []Effect {
 		return out
 	}
 
+	// During a snapshot, any response is progress. The part of a gap beyond one second counts as a stall.
 	if r.Repair.Owed {
 		r.Repair.Stalled += max(0, e.Now-r.Repair.ProgressAt-second)
 		r.Repair.ProgressAt = e.Now
@@ -134,7 +136,7 @@ func onBackupResponse(r *State, e *Event, out []Effect) []Effect {
 		}
 
 	case PeerStored:
-		if !r.Stream.Agreed && !r.Repair.Compared {
+		if !r.Stream.Agreed && !r.Repair.Compared { // an LSN proves nothing until the logs are compared
 			return out
 		}
 

@@ -36,11 +36,11 @@ type Scrub struct {
 
 // Round is one comparison of a shard's two replicas. It is immutable: a step replaces it with a modified copy.
 type Round struct {
-	Epoch, LSN   uint64
-	Stream       uint64 // the leader's stream number
-	Full         bool   // the users are compared, and not only their counts
-	Users        uint64 // this replica's user count as of LSN
-	Mine, Theirs *shard.Digest
+	Epoch, LSN   uint64        // the view in which the round began, and the last write that it covers
+	Stream       uint64        // the leader's stream number
+	Full         bool          // the users are compared, and not only their counts
+	Users        uint64        // this replica's user count as of LSN
+	Mine, Theirs *shard.Digest // the results of the two scans; nil until each is known
 }
 
 // CanScrub reports whether a replica may begin a scrub.
@@ -79,7 +79,7 @@ func beginScrub(r *State, e *Event, out []Effect) []Effect {
 
 		recent = append(recent, *p.Entry)
 		switch {
-		case shard.IsReservation(p.Entry.ID):
+		case shard.IsReservation(p.Entry.ID): // it is no user
 		case p.Entry.Result == shard.Created:
 			round.Users++
 		case p.Entry.Result == shard.Deleted:
@@ -106,12 +106,15 @@ func overlayEntries(o *Overlay) []shard.Entry {
 // joinScrub makes a backup join the scrub that its leader announces. It ignores other scrub events.
 func joinScrub(r *State, e *Event, out []Effect) []Effect {
 	s := &r.Scrub
-	if e.Kind != ScrubCame || e.Caller == nil || e.Phase > ScrubStart {
+	announces := e.Phase <= ScrubStart // the later phases report an outcome
+	if e.Kind != ScrubCame || e.Caller == nil || !announces {
 		return out
 	}
 
 	reply := Effect{Kind: SendScrub, Phase: ScrubFailed, Caller: e.Caller, Epoch: e.Epoch, LSN: e.LSN}
-	if e.Caller != r.Backing.Upstream || e.Epoch != r.View.Epoch || !r.View.InSync || e.LSN != r.Log.Submitted {
+	current := e.Caller == r.Backing.Upstream && e.Epoch == r.View.Epoch
+	sameLog := r.View.InSync && e.LSN == r.Log.Submitted
+	if !current || !sameLog {
 		s.Round = nil
 		return append(out, reply)
 	}
@@ -122,7 +125,7 @@ func joinScrub(r *State, e *Event, out []Effect) []Effect {
 	reply.Reply.Reason = s.Dispute
 	out = append(out, reply)
 
-	if s.Round.Full && e.Digest.Users == e.Users {
+	if s.Round.Full && e.Digest.Users == e.Users { // different counts settle the comparison without a scan
 		out = append(out, Effect{Kind: ScanShard, Epoch: e.Epoch, LSN: e.LSN, Entries: overlayEntries(&r.Log.Overlay)})
 	}
 
@@ -133,7 +136,8 @@ func joinScrub(r *State, e *Event, out []Effect) []Effect {
 // outcome is known.
 func advanceScrub(r *State, e *Event, out []Effect) []Effect {
 	s := &r.Scrub
-	if s.Round == nil || e.Epoch != s.Round.Epoch || e.LSN != s.Round.LSN || e.Epoch != r.View.Epoch {
+	sameRound := s.Round != nil && e.Epoch == s.Round.Epoch && e.LSN == s.Round.LSN
+	if !sameRound || e.Epoch != r.View.Epoch {
 		return out
 	}
 
@@ -141,6 +145,7 @@ func advanceScrub(r *State, e *Event, out []Effect) []Effect {
 	s.Round = &round
 	digest := e.Digest
 
+	// Each replica judges by itself, so pass the result of this one's scan to the peer.
 	if e.Kind == ShardScanned && (r.View.Leader == r.Self || r.Backing.Upstream != nil) {
 		out = append(out, Effect{Kind: SendScrub, Phase: e.Phase, Caller: r.Backing.Upstream, To: r.View.Backup,
 			Stream: round.Stream, Epoch: round.Epoch, LSN: round.LSN, Digest: digest})
@@ -153,7 +158,7 @@ func advanceScrub(r *State, e *Event, out []Effect) []Effect {
 		round.Mine = &digest
 	case e.Phase == ScrubResult:
 		round.Theirs = &digest
-	case digest.Users != round.Users:
+	case digest.Users != round.Users: // this case and the next handle the peer's count
 		s.Dispute = fmt.Sprintf("at LSN %d, %s has %d users and %s has %d", round.LSN, r.Name, round.Users, r.Peer,
 			digest.Users)
 		s.Counted = round.Epoch
@@ -167,6 +172,7 @@ func advanceScrub(r *State, e *Event, out []Effect) []Effect {
 		}
 	}
 
+	// Only equal scans end a dispute. Equal counts do not.
 	if round.Mine != nil && round.Theirs != nil {
 		s.Dispute = ""
 		if *round.Mine != *round.Theirs {

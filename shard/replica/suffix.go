@@ -27,8 +27,8 @@ type Keeping struct {
 	// EndedAt is when this node learned that it is no longer the witness, or 0. The unused suffix stays on disk until
 	// the event SuffixDropDue.
 	EndedAt int64
-	DueAt   int64 // when the first of those events came, or 0
-	Aside   bool  // it may be the last copy of its writes, and is then set aside
+	DueAt   int64 // when the first SuffixDropDue came, or 0
+	Aside   bool  // the suffix may be the last copy of its writes, so it must be set aside instead of erased
 
 	Full    bool         // the suffix is too large or too old, so the leader must continue without it
 	Fetcher shard.Caller // the backup's fetch request, which waits until Sealed; nil if there is none
@@ -77,18 +77,41 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 		return out
 	}
 
-	aside := k.Aside
+	// The node needs the column family for a new role, or has more in it than the suffix. So the suffix goes now.
+	fate := shard.Erase
+	if k.Aside {
+		fate = shard.SetAside
+	}
 	*k = Keeping{Named: r.View.Witness.Named, Submitted: k.Submitted, Stored: k.Stored, Closed: first}
 	switch {
 	case !stored:
 		return out
 	case nothingElse && !isWitness(r):
 		r.Copy = CopyEmpty
-		return dropCopy(r, aside, out)
+		return dropCopy(r, fate, out)
 	}
+
+	// Delete only the suffix, by storing an empty one.
 	k.Submitted++
 
 	return append(out, Effect{Kind: PersistSuffix, Suffix: &shard.Suffix{}, Serial: k.Submitted})
+}
+
+// suffixFate returns what becomes of a witness's suffix if the view next ends its assignment. The result is never
+// shard.Keep, because the node may be named as the witness again at any time, and the old suffix would be in the way.
+func suffixFate(r *State, next shard.View) shard.Fate {
+	// An in-sync view shows that both replicas have the suffix's writes. In any other view, even a connected leader may
+	// have a new, empty store. So it counts only if the suffix is over its limits, and must not stay on the disk.
+	leaderRemains := r.Keeping.Full && next.Leader == r.View.Leader && linkTo(r, next.Leader).Stream != 0
+	leaderCounts := next.InSync || leaderRemains
+	backupCounts := next.InSync
+	better := shard.Copies(leaderCounts, backupCounts)
+
+	// In an epoch that this node has missed, a restarted leader may have gone on without adopting the suffix (rule R94).
+	missedEpoch := r.Keeping.Suffix.Marker+1 < next.Epoch
+	unmatched := r.Tenure.Unbroken > 0 && next.InSync && missedEpoch
+
+	return shard.FateOf(shard.Stake{InTheWay: true, Better: better, Unmatched: unmatched})
 }
 
 // prepareSuffix creates an empty column family for a shard that has none, in case this node becomes its witness.
@@ -99,7 +122,7 @@ func prepareSuffix(r *State, out []Effect) []Effect {
 	}
 	r.Copy = CopyEmpty
 
-	return dropCopy(r, false, out)
+	return dropCopy(r, shard.Erase, out)
 }
 
 // onSuffixEvent handles an event that only a witness gets.
@@ -109,7 +132,7 @@ func onSuffixEvent(r *State, e *Event, out []Effect) []Effect {
 		return out
 	}
 
-	if e.Kind == SuffixStored {
+	if e.Kind == SuffixStored { // the disk's progress counts in any epoch
 		k.Stored = e.Serial
 	}
 	if e.Epoch != r.View.Epoch || !isWitness(r) {
@@ -141,7 +164,10 @@ func onSuffixEvent(r *State, e *Event, out []Effect) []Effect {
 // whole log of this epoch's leader (rule R45).
 func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 	k := r.Keeping
-	if !isWitness(r) || !fromLeader(r, e) || k.Sealed || k.Closed || r.Damage.Reason != "" {
+	if !isWitness(r) || !fromLeader(r, e) || r.Damage.Reason != "" {
+		return out
+	}
+	if k.Sealed || k.Closed { // the backup may have fetched the suffix, and would take over without these (rule R46)
 		return out
 	}
 
@@ -151,6 +177,7 @@ func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 	}
 	s.Named = r.View.Witness.Named
 
+	// The entries must follow a write that the suffix has, or begin at its base.
 	outside := e.LSN < s.Base || e.LSN > s.End
 	if outside || (e.LastEpoch > 0 && e.LastEpoch != shard.EpochAt(s.History, e.LSN)) {
 		reason := fmt.Sprintf("the writes that it stores as a witness, LSN %d to %d, do not include LSN %d of epoch %d",
@@ -159,6 +186,7 @@ func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 		return append(out, streamError(r, e.Caller, shard.DiskError, reason))
 	}
 
+	// Replace whatever follows e.LSN. Earlier effects share the history's array, so it must not be overwritten.
 	kept := len(s.History)
 	for kept > 0 && s.History[kept-1].LSN > e.LSN {
 		kept--
@@ -174,7 +202,8 @@ func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 
 	// Trim the entries that both replicas now have. Each costs a deletion, so limit how many are trimmed in one write.
 	if base := min(e.Applied, s.End, s.Base+2*trimEvery); base > s.Base {
-		s.Bytes -= s.Bytes / int64(s.End-s.Base) * int64(base-s.Base)
+		averageBytes := s.Bytes / int64(s.End-s.Base)
+		s.Bytes -= averageBytes * int64(base-s.Base)
 		s.Base = base
 	}
 	if !e.Partial {
@@ -205,9 +234,11 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 		failure = "the writes that it stores as a witness " + shard.SuffixOverLimit
 	}
 
+	// Respond to the leader.
 	idle := k.Stored == k.Submitted && r.Log.Wiping == 0
 	fresh := k.Suffix.Named == 0 // nothing is stored yet; no need to wait for the deletion of an earlier suffix
-	if b.PositionOwedTo != nil && (idle || fresh || failure != "") {
+	mayRespond := idle || fresh || failure != ""
+	if b.PositionOwedTo != nil && mayRespond {
 		b.Upstream = b.PositionOwedTo
 		b.UpstreamEpoch = r.View.Epoch
 		b.PositionOwedTo = nil
@@ -222,24 +253,31 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 		b.Upstream = nil
 	}
 
-	if k.Fetcher == nil || !k.Sealed || !idle || r.Damage.Reason != "" {
+	// Respond to the backup, once the suffix can no longer change (rule R46).
+	final := k.Sealed && idle
+	if k.Fetcher == nil || !final || r.Damage.Reason != "" {
 		return out
 	}
+	out = append(out, Effect{Kind: SendSuffix, Caller: k.Fetcher, Epoch: r.View.Epoch, LSN: k.From,
+		Suffix: new(k.Suffix), Ages: suffixAges(k, now)})
+	k.Fetcher = nil
 
-	// Report how old the request ids are (see Ages). The last MaxPending entries may be uncommitted, so their ids are
-	// never reported as expiring (rule R18).
+	return out
+}
+
+// suffixAges returns when the request ids of a suffix expire, in the form of Ages.LSNs. The last MaxPending entries may
+// be uncommitted, so their ids are never reported as expiring (rule R18).
+func suffixAges(k *Keeping, now int64) []uint64 {
+	committed := k.Suffix.End - min(k.Suffix.End, MaxPending)
+
 	ages := make([]uint64, rememberSeconds+1)
 	for i := range ages {
 		for _, a := range k.Arrivals {
 			if a.At+shard.RememberFor <= now+int64(i)*second {
-				ages[i] = min(a.LSN, k.Suffix.End-min(k.Suffix.End, MaxPending))
+				ages[i] = min(a.LSN, committed)
 			}
 		}
 	}
 
-	out = append(out, Effect{Kind: SendSuffix, Caller: k.Fetcher, Epoch: r.View.Epoch, LSN: k.From,
-		Suffix: new(k.Suffix), Ages: ages})
-	k.Fetcher = nil
-
-	return out
+	return ages
 }
