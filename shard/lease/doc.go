@@ -9,4 +9,7 @@
 //
 // The package is pure. Step applies an event to a Session and returns the effects for the node to carry out. Rule
 // numbers refer to docs/internals/rules.md.
+//
+// Read session.go and step.go first. Leases are requested and granted in ping.go. A takeover begins in tick.go, is
+// proposed in propose.go, and takes effect in view.go.
 package lease

@@ -22,10 +22,10 @@ const (
 
 // How long an obstacle may take to pass without an operator.
 const (
-	electionPatience = int64(5 * time.Second)
-	diskPatience     = int64(15 * time.Second)
-	restartPatience  = int64(2 * time.Minute) // for replaying a WAL, or for several DNS caches in a row, of 30 s each
-	maxExtraPatience = int64(5 * time.Second) // the most that an earlier wait adds to the wait for a silent peer
+	maxElectionWait = int64(5 * time.Second)
+	maxDiskWait     = int64(15 * time.Second)
+	maxRestartWait  = int64(2 * time.Minute) // for replaying a WAL, or for several DNS caches in a row, of 30 s each
+	maxExtraWait    = int64(5 * time.Second) // the most that an earlier wait adds to the wait for a silent peer
 )
 
 // Contact is what a node knows about a peer, apart from their session.
@@ -33,11 +33,12 @@ type Contact struct {
 	Connected bool // this node's data connection to the peer is up
 	Calls     bool // keep-alive pings arrive on the peer's connections, which need neither a session nor a known store
 	Opening   bool // its status says that it is opening its store, and has not failed to
-	Stuck     bool // see replica.CannotRepair
+	Stuck     bool // the repair of the peer's replica may need an operator; see replica.CannotRepair
 	Suffices  bool // the shard can go on without this node: the backup is in sync, or this node is only its witness
 }
 
-// ObstacleTo returns what delays the handover of a shard to the session's peer.
+// ObstacleTo returns what delays the handover of a shard to the session's peer. Of several obstacles, it prefers one
+// that may cause the others.
 func ObstacleTo(p *Session, c Contact, now int64) Obstacle {
 	started := p.Pinged > 0 && now-p.Pinged <= peerTimeout(p)
 
@@ -84,7 +85,7 @@ func WitnessObstacle(leader, backup Obstacle) Obstacle {
 
 // Waited is how long a shard's handover has been delayed, in ns.
 type Waited struct {
-	Total  int64
+	Total  int64              // behind all obstacles together
 	Behind map[Obstacle]int64 // since the peer was last catching up; for PeerDown, since its last sign of life
 }
 
@@ -109,12 +110,13 @@ func KeepsWaiting(w *Waited, obstacle Obstacle, elapsed, redial int64) bool {
 	case PeerDown, SelfReplaced:
 		// A dead peer must not slow a stop, but a short pause must not end a long wait either. A suspended node is out
 		// of Raft, so it would wait in vain to see that it has been replaced.
-		return spent < redial+min(w.Total-spent, maxExtraPatience)
+		earlier := w.Total - spent
+		return spent < redial+min(earlier, maxExtraWait)
 	case PeerUndialled, PeerStarting, Witnessing: // a witness cannot see whether the repair advances
-		return spent < restartPatience
+		return spent < maxRestartWait
 	case NoMajority:
-		return spent < electionPatience
+		return spent < maxElectionWait
 	}
 
-	return spent < diskPatience
+	return spent < maxDiskWait // a suspended node, or a stuck repair
 }

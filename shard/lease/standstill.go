@@ -25,8 +25,8 @@ type Leap struct {
 // LeapBetween returns how much a peer's clock has certainly gained between two samples, or 0 if the rates of the clocks
 // can explain it. Delays only widen a sample, so neither a busy machine nor a suspended process causes a leap.
 func LeapBetween(before, after shard.ClockSample) int64 {
-	asked := before.At - (before.Most - before.Least)
-	drift := (after.At - asked) / 5 // the local clock may run at five sixths of the peer's rate
+	asked := before.At - (before.Most - before.Least) // a sample is as wide as the round trip that took it
+	drift := (after.At - asked) / 5                   // the local clock may run at five sixths of the peer's rate
 	gain := after.Least - before.Most
 	if before.Process != after.Process || after.At < before.At || gain <= drift+minLeap {
 		return 0

@@ -50,7 +50,7 @@ func TestIsolatedLeaderContinuesAlone(t *testing.T) {
 	p := sessionAt(0, shard.View{Epoch: 2, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}, ms)
 	p.Timing.AloneAfter, p.SteppedAt = 1000*ms, 2990*ms
 
-	p, _ = stepAll(p, Event{Kind: NoticeGiven, Notice: shard.WitnessSilent, Epoch: 2, At: ms, Elsewhere: ms,
+	p, _ = stepAll(p, Event{Kind: NoticeGiven, Notice: shard.WitnessSilent, Epoch: 2, About: ms, Elsewhere: ms,
 		Now: 3000 * ms})
 	if got, want := p.Shares[0].Proposed, (shard.View{Epoch: 3, Backup: 1}); !p.Isolated || got != want {
 		t.Errorf("got the proposal %+v and isolated = %t, want %+v and true", got, p.Isolated, want)

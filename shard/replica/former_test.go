@@ -68,11 +68,11 @@ func TestFormerCopyIsErasedOnlyOnACurrentAnswerThatContainsIt(t *testing.T) {
 func TestLeaderAnswersWithALateLease(t *testing.T) {
 	const now = 10 * second
 	for _, c := range []struct {
-		leaseUntil, patience int64
-		want                 bool
+		leaseUntil, messageLag int64
+		want                   bool
 	}{{now + 1, 0, true}, {now, 0, false}, {now - second/2, second, true}, {0, second, false}} {
 		r := State{Known: true, View: shard.View{Epoch: 3, Backup: 1, InSync: true}, CompleteSince: now,
-			LeaseUntil: c.leaseUntil, Lag: lag.Lag{Message: c.patience}}
+			LeaseUntil: c.leaseUntil, Lag: lag.Lag{Message: c.messageLag}}
 
 		answers := len(onServingQuery(&r, &Event{Epoch: 3, Now: now}, nil)) > 0
 		if consents := Consents(&r, r.View, false, now); answers != c.want || consents != c.want {

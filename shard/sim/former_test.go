@@ -146,7 +146,7 @@ func (w *simWorld) checkRemoval(leader, n *simNode) {
 	}
 
 	w.counters["giving up: a node's removal is proposed"]++
-	limit := removedWithin + 2*leader.patience
+	limit := removedWithin + 2*leader.messageLag
 
 	for s, v := range leader.service.State.Views {
 		if w.now > w.served[s].until+limit && !w.serves(w.nodes[v.Leader], s) {

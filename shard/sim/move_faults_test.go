@@ -133,7 +133,7 @@ func (w *simWorld) repeatCutovers(n *simNode, s int, epoch uint64) {
 // picks one drain in eight, and delays all its notices. That drain is then cancelled, and the next drain gets an
 // outdated notice.
 func (w *simWorld) holdsNotice(n *simNode, e *lease.Event) bool {
-	if e.Notice != shard.LearnerDrained || w.plan.lateStates == 0 || e.At%8 != 0 {
+	if e.Notice != shard.LearnerDrained || w.plan.lateStates == 0 || e.About%8 != 0 {
 		return false
 	}
 

@@ -173,7 +173,7 @@ func TestRaftKeepsItsLeaderUnderLoad(t *testing.T) {
 	n := newServiceNet(t, 3, 1)
 	n.same()
 	lead := n.mustLead()
-	n.patience = 600 * msec
+	n.messageLag = 600 * msec
 	n.run(50*msec, nil)
 
 	n.cut = func(_, _ int) bool { return true }
