@@ -253,6 +253,7 @@ func TestStalledUserDoesNotBlockOtherLines(t *testing.T) {
 }
 
 func TestNoLineIsSentAfterTheDeadline(t *testing.T) {
+	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, 20*time.Millisecond)
 		r.hookAll(func(m *wire.Message) (fake.Action, *wire.Message) {

@@ -102,6 +102,7 @@ func TestASlowReaderIsCutOff(t *testing.T) {
 
 // TestABudgetForLongLists checks that when the budget is exhausted, long lists get 503 and small ones are still served.
 func TestABudgetForLongLists(t *testing.T) {
+	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, deadline/2)
 		r.fillLong(50, 10<<10)

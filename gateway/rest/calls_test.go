@@ -93,6 +93,7 @@ func TestDeadlinesAreInTheNodesClock(t *testing.T) {
 }
 
 func TestPersistentRejectionIsReported(t *testing.T) {
+	t.Parallel()
 	for code, text := range map[wire.Code]string{wire.Unavailable: "the backup db-0 cannot be reached",
 		wire.Disk: "no space left on device", wire.Busy: "too many"} {
 		withEnoughTime(t, func(deadline time.Duration) error {
@@ -126,6 +127,7 @@ func TestARequestThatANodeFindsInvalidIsAnInternalError(t *testing.T) {
 }
 
 func TestUncertainWriteIsReported(t *testing.T) {
+	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, deadline/5)
 		id := r.idLedBy(0, "w")
@@ -140,6 +142,7 @@ func TestUncertainWriteIsReported(t *testing.T) {
 }
 
 func TestAWriteThatWasNeverSentIsNotUncertain(t *testing.T) {
+	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, deadline/5)
 		id := r.idLedBy(0, "w")
@@ -179,6 +182,7 @@ func TestLateResponseCounts(t *testing.T) {
 
 // TestADeadNodeBlocksNobody covers both a stopped node and one that accepts connections but never responds.
 func TestADeadNodeBlocksNobody(t *testing.T) {
+	t.Parallel()
 	const stuck = 64
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, 50*time.Millisecond)

@@ -39,6 +39,7 @@ func TestCountsAvoidStaleReplicas(t *testing.T) {
 // TestCountsAfterUnannouncedFailover has a node hang or stop and its neighbours take over, while the gateway still has
 // the old views.
 func TestCountsAfterUnannouncedFailover(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"deaf", "silent", "gone"} {
 		for dead := range 3 {
 			t.Run(fmt.Sprintf("db-%d %s", dead, how), func(t *testing.T) {

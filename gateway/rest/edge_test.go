@@ -61,6 +61,7 @@ func TestPanicsAreCounted(t *testing.T) {
 
 // TestSlowUploadDoesNotUseTheDeadline checks that the deadline begins after the body has arrived.
 func TestSlowUploadDoesNotUseTheDeadline(t *testing.T) {
+	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, deadline/2)
 		in, out := io.Pipe()

@@ -177,6 +177,7 @@ func TestWalkSkipsEmptiedShards(t *testing.T) {
 
 // TestListsAreBounded checks that an excess list waits no longer than its deadline, and uses a slot that becomes free.
 func TestListsAreBounded(t *testing.T) {
+	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, ample)
 		for range cap(r.service.lists) {
@@ -196,6 +197,7 @@ func TestListsAreBounded(t *testing.T) {
 
 // TestTruncatedAttemptHidesNoError checks that an attempt cut short by the deadline does not replace an earlier error.
 func TestTruncatedAttemptHidesNoError(t *testing.T) {
+	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, ample)
 		var asked atomic.Bool

@@ -163,6 +163,7 @@ func TestIDsWithoutAuthenticationAreAsReleased(t *testing.T) {
 }
 
 func TestWaitForAKeyIsNotPartOfTheDeadline(t *testing.T) {
+	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, deadline/2)
 		lookup := openLookup(t, r)

@@ -169,6 +169,7 @@ func (r *rig) countAndListAll() (touched int, err error) {
 // TestOneNodeDown checks that count and list find every user on the two remaining nodes, and that an unresponsive node
 // costs at most a third of the deadline.
 func TestOneNodeDown(t *testing.T) {
+	t.Parallel()
 	for i := range 3 {
 		for _, how := range []string{"gone", "silent", "refuses"} {
 			t.Run(fmt.Sprintf("db-%d %s", i, how), func(t *testing.T) {
@@ -201,6 +202,7 @@ func TestOneNodeDown(t *testing.T) {
 // TestTwoNodesDown leaves some shards without a replica. Unless a node returns in time, the response arrives at the
 // deadline and names a missing node.
 func TestTwoNodesDown(t *testing.T) {
+	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, 50*time.Millisecond)
 		for _, i := range []int{0, 1} {
@@ -236,6 +238,7 @@ func TestTransientFailureOfAllNodes(t *testing.T) {
 // TestASlowListKeepsTheDeadline has a node send many pages, each within the attempt timeout. The request must still end
 // at its deadline.
 func TestASlowListKeepsTheDeadline(t *testing.T) {
+	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, ample)
 		r.store.Fill(1000)

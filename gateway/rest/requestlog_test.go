@@ -91,6 +91,7 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 
 // TestAFailedRequestIsLoggedOnce checks that a failure is logged once, whatever the threshold for slow requests.
 func TestAFailedRequestIsLoggedOnce(t *testing.T) {
+	t.Parallel()
 	for _, slow := range []time.Duration{0, time.Hour} {
 		withEnoughTime(t, func(deadline time.Duration) error {
 			r := newRig(t, deadline, 50*time.Millisecond)

@@ -92,20 +92,13 @@ func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool, m
 	return r
 }
 
-// withEnoughTime runs a test that waits out a deadline, before which something must have happened. No deadline is long
-// enough for that on every machine. So the test returns an error that says what has not happened in time, and is
-// repeated with twice the deadline. It reports to t, and so fails at once, whatever slowness cannot explain.
+// withEnoughTime runs a test that waits out a deadline, before which something must have happened. That takes
+// milliseconds, so the deadline leaves room for a very busy machine. The test's error says what has not happened.
 func withEnoughTime(t *testing.T, test func(deadline time.Duration) error) {
 	t.Helper()
-	for deadline := brief; ; deadline *= 2 {
-		err := test(deadline)
-		if err == nil {
-			return
-		}
-		if deadline*2 > ample {
-			t.Fatalf("even with a deadline of %v: %v", deadline, err)
-		}
-		t.Logf("with a deadline of %v: %v", deadline, err)
+	const deadline = 3 * time.Second
+	if err := test(deadline); err != nil {
+		t.Fatalf("with a deadline of %v: %v", deadline, err)
 	}
 }
 

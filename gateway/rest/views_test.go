@@ -113,6 +113,7 @@ func TestNotLeaderLeadsToTheOtherReplica(t *testing.T) {
 
 // TestBothReplicasDown expects a response with a reason at the deadline, after both have been tried.
 func TestBothReplicasDown(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"deaf", "silent", "gone", "not leader"} {
 		t.Run(how, func(t *testing.T) {
 			withEnoughTime(t, func(deadline time.Duration) error { return testBothReplicasDown(t, how, deadline) })
@@ -164,6 +165,7 @@ func testBothReplicasDown(t *testing.T, how string, deadline time.Duration) erro
 
 // TestUnresponsiveNodeGetsFewAttempts checks that a request has at most two attempts in flight at a node.
 func TestUnresponsiveNodeGetsFewAttempts(t *testing.T) {
+	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, 20*time.Millisecond)
 		id := r.idLedBy(1, "v")
