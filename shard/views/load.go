@@ -65,8 +65,9 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 
 	commit := hardState.GetCommit()
 	snapshotMissing := c.snapshotIndex == 0 && (len(entries) > 0 || commit > 0)
-	if snapshotMissing || commit < c.snapshotIndex || commit > c.lastIndex ||
-		hardState.GetTerm() < snapshot.GetMetadata().GetTerm() {
+	commitInLog := c.snapshotIndex <= commit && commit <= c.lastIndex
+	termBehind := hardState.GetTerm() < snapshot.GetMetadata().GetTerm()
+	if snapshotMissing || !commitInLog || termBehind {
 		return c, fmt.Errorf("%w: the snapshot index %d, the last log index %d and the commit index %d are inconsistent", ErrSaved,
 			c.snapshotIndex, c.lastIndex, commit)
 	}
@@ -137,62 +138,6 @@ func checkContiguous(entries []*raftpb.Entry, snapshotIndex uint64) error {
 	}
 
 	return nil
-}
-
-// LedAlone reports, for each shard, whether a node led it without a backup according to the node's saved state. The
-// node must lead the shard alone both as of the last committed entry and as of the last entry of the log, because the
-// entries in between may have been committed since. An error wraps ErrSaved, ErrState or ErrVersion.
-func LedAlone(saved []SavedEntry, l shard.Layout, node int, rules map[uint64]EntryRule) ([]bool, error) {
-	alone := make([]bool, l.Shards)
-
-	snapshot, hardState, entries, err := decodeSaved(saved)
-	if err != nil {
-		return alone, fmt.Errorf("%w: %w", ErrSaved, err)
-	}
-
-	if len(snapshot.GetData()) == 0 {
-		return alone, nil
-	}
-
-	// Replay the log through a real service. Membership changes also change the views, and validating them needs Raft's
-	// configuration.
-	c := Service{Self: shard.PlaceholderMember(node, 0), Mine: Process{Rules: rules}, Log: raft.NewMemoryStorage(),
-		Conf: snapshot.GetMetadata().GetConfState(), snapshotIndex: snapshot.GetMetadata().GetIndex()}
-	c.State, err = readState(snapshot.GetData(), l)
-	if err != nil {
-		return alone, err
-	}
-
-	_ = c.Log.ApplySnapshot(snapshot) // cannot fail on an empty log
-	c.Raft, err = newRaft(&c)
-	if err != nil {
-		return alone, fmt.Errorf("%w: %w", ErrSaved, err)
-	}
-
-	committed := c.State
-	for _, entry := range entries {
-		if entry.GetIndex() <= c.snapshotIndex {
-			continue
-		}
-
-		var out []Effect
-		c, out = applyEntry(c, entry, nil)
-		if err := haltError(out); err != nil {
-			return alone, err
-		}
-		if entry.GetIndex() <= hardState.GetCommit() {
-			committed = c.State
-		}
-	}
-
-	leadsAlone := func(views []shard.View, s int) bool {
-		return s < len(views) && views[s].Leader == node && !views[s].InSync
-	}
-	for s := range alone {
-		alone[s] = leadsAlone(committed.Views, s) && leadsAlone(c.State.Views, s)
-	}
-
-	return alone, nil
 }
 
 // decodeSaved decodes saved entries into the snapshot, the hard state, and the log in order.

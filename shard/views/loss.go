@@ -17,6 +17,7 @@ func LossEntry(s int, epoch uint64, keep int) []byte {
 // its replica moved keeps it, also after the operation has finished (rule R75).
 func MayHaveFormerCopies(state *State) bool { return state.Topology.Revision > 0 }
 
+// applyLoss applies a LossEntry. The chosen node leads the shard in the next epoch, without a backup in sync.
 func applyLoss(state State, numbers []uint64) (State, error) {
 	r := &reader{rest: numbers}
 	s, epoch := next(r), next(r)
@@ -28,7 +29,7 @@ func applyLoss(state State, numbers []uint64) (State, error) {
 
 	before := state.Views
 	v, keep := before[s], int(node)
-	outside := !shard.HasRole(v, keep)
+	outside := !shard.HasRole(v, keep) // the chosen copy is a former replica
 	hasStore := keep < len(state.Members) && state.Members[keep] != 0
 	if v.Epoch != epoch || !hasStore || (outside && state.Topology.Revision == 0) {
 		return state, nil
@@ -41,7 +42,7 @@ func applyLoss(state State, numbers []uint64) (State, error) {
 	state.Constraints = recheck(&state, state.Constraints.Revision)
 	state.Topology = clearLearners(state.Topology, before, state.Views)
 
-	if t := &state.Topology; outside { // the shard has to move back
+	if t := &state.Topology; outside { // begin an operation that moves the shard back to its targets
 		t.Revision++ // invalidates a proposal to finish the running operation
 		if t.Operation.Kind == shard.NoOperation {
 			t.Operation = shard.Operation{Kind: shard.Rebalance, Replicas: 1, FormerRing: t.Ring, FormerTargets: t.Targets}

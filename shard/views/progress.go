@@ -38,9 +38,9 @@ func checkpointOf(state *State, member uint64) uint64 {
 // Tally is what a node says about checkpoints when another one connects to it.
 type Tally struct {
 	Reached uint64 // the dialer's number, as far as the node knows
-
-	// The node's own store and start number and, once it takes part, the number that it began with, plus 1.
-	Member, Start, Resumed uint64
+	Member  uint64 // the node's own store
+	Start   uint64 // that store's start number
+	Resumed uint64 // 1 plus the number with which that store started; 0 while the node is still catching up
 }
 
 // TallyFor returns what this node tells a member.
@@ -85,8 +85,8 @@ func recordProgress(c Service, e *Event) Service {
 	return c
 }
 
-// applyCheckpoint ignores a late entry of an earlier process. Its successor may be serving by now, and declaring it
-// stale would lose its writes too.
+// applyCheckpoint records a member's checkpoint. It ignores a late entry of an earlier process: the next process may be
+// serving by now, and declaring it stale would lose its writes too.
 func applyCheckpoint(state State, numbers []uint64) (State, error) {
 	r := &reader{rest: numbers}
 	member, nonce := next(r), next(r)

@@ -2,74 +2,10 @@ package views
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
-	"tandem/internal/unpack"
 	"tandem/shard"
 )
-
-// LastState returns the cluster state after the last entry of a loaded service's log, committed or not, and its Raft
-// term. The service must not be used afterwards. It returns ErrVersion if an entry cannot be read.
-func LastState(c Service) (State, uint64, error) {
-	last, _ := c.Log.LastIndex()
-	if last <= c.snapshotIndex {
-		return c.State, c.hardState.GetTerm(), nil
-	}
-
-	entries, err := c.Log.Entries(c.snapshotIndex+1, last+1, maxNumber)
-	if err != nil {
-		return State{}, 0, fmt.Errorf("%w: %w", ErrSaved, err)
-	}
-
-	for _, entry := range entries {
-		var out []Effect
-		c, out = applyEntry(c, entry, nil)
-		if err := haltError(out); err != nil {
-			return State{}, 0, err
-		}
-	}
-
-	return c.State, c.hardState.GetTerm(), nil
-}
-
-// haltError returns the cause of a Halt among some effects, or nil.
-func haltError(effects []Effect) error {
-	for _, effect := range effects {
-		if effect.Kind == Halt {
-			return effect.Err
-		}
-	}
-
-	return nil
-}
-
-// SavedLayout returns the layout with which to load the saved state of a stopped store. It reads the number of nodes
-// from that state, because a node that joined later has it nowhere else. Nodes is 0 if the state is empty, and
-// meaningless if it is corrupt, which Load then reports.
-func SavedLayout(saved []SavedEntry, shards int) shard.Layout {
-	l := shard.Layout{Shards: shards}
-
-	snapshot, _, _, err := decodeSaved(saved)
-	if err != nil {
-		return l
-	}
-
-	r := &reader{}
-	if _, err = unpack.First(snapshot.GetData(), &r.rest); err != nil {
-		return l
-	}
-
-	state := readSections(r, shards)
-	if accept(r, constrainedFormat) {
-		take(r, next(r))
-	}
-	if h, _ := readHeader(r, &state, l); h.nodes <= shard.MaxNodes { // l lacks the nodes, so the header never fits it
-		l.Nodes = int(h.nodes)
-	}
-
-	return l
-}
 
 // Recovery is the input from which "node recover" builds the new cluster state.
 type Recovery struct {
@@ -134,30 +70,12 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 
 	state.Incarnation = shard.TaggedIncarnation(state.Members, state.Views) // used only if r.Known is empty
 	for _, known := range slices.SortedFunc(slices.Values(r.Known), byIndex) {
-		state.Incarnation = known.Incarnation
-		state.Version = max(state.Version, known.Version)
-		if known.IndexRevision >= state.IndexRevision {
-			state.Indexes, state.IndexRevision = known.Indexes, known.IndexRevision
-			state.IndexedFields = known.IndexedFields
-		}
-		if known.Constraints.Revision >= state.Constraints.Revision {
-			state.Constraints = known.Constraints
-		}
-		if known.Private.Revision > 0 {
-			state.Private = shard.Private{Revision: r.Epoch, Keys: known.Private.Keys}
-		}
-
-		for _, member := range slices.Concat(known.Replaced, known.Members) {
-			listed := slices.Contains(state.Members, member) || slices.Contains(state.Replaced, member)
-			neverRan := member == recoveryMark(known.Index)
-			if member != 0 && !listed && !neverRan {
-				state.Replaced = append(state.Replaced, member)
-			}
-		}
+		inherit(&state, &known, r.Epoch)
 	}
 	state.Replaced = append(state.Replaced, recoveryMark(r.Epoch))
 
-	// A gateway may know a revision that no surviving store has, but none as high as the epoch.
+	// Writes may be lost, so the constraints are checked again (rule R71). Their revision continues from the epoch: a
+	// gateway may know a revision that no surviving store has, but none as high as that.
 	state.Constraints = recheck(&state, r.Epoch)
 	if state.Constraints.Revision > 0 {
 		state.Constraints.Revision = r.Epoch + 1
@@ -166,8 +84,39 @@ func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 	return snapshotEntries(state, voters, r.Epoch)
 }
 
-// recoveryMark returns the made-up member id that records a recovery in State.Replaced, where earlier releases keep it
-// too. A real store would have to lose its Raft state 254 times to get such an id.
+// inherit adds to a recovered state what one store has known. The caller passes the oldest state first, so a later one
+// prevails unless its revision is lower.
+func inherit(state, known *State, epoch uint64) {
+	state.Incarnation = known.Incarnation
+	state.Version = max(state.Version, known.Version)
+	if known.IndexRevision >= state.IndexRevision {
+		state.Indexes, state.IndexedFields = known.Indexes, known.IndexedFields
+		state.IndexRevision = known.IndexRevision
+	}
+	if known.Constraints.Revision >= state.Constraints.Revision {
+		state.Constraints = known.Constraints
+	}
+	if known.Private.Revision > 0 {
+		state.Private = shard.Private{Revision: epoch, Keys: known.Private.Keys}
+	}
+
+	// Every store that the recovery leaves out counts as replaced. The marks of earlier recoveries are kept too, except
+	// that of a recovery after which the store has applied no entry.
+	for _, member := range slices.Concat(known.Replaced, known.Members) {
+		listed := slices.Contains(state.Members, member) || slices.Contains(state.Replaced, member)
+		neverRan := member == recoveryMark(known.Index)
+		if member != 0 && !listed && !neverRan {
+			state.Replaced = append(state.Replaced, member)
+		}
+	}
+}
+
+// recoveryMark returns the element of State.Replaced that records the recovery with an epoch (rule R99):
+//
+//	Replaced: [stores that were replaced earlier or left out…, recoveryMark(epoch), stores that were replaced since…]
+//
+// The mark has the form of a member id, so that earlier releases keep it without knowing of it. Its store is the epoch,
+// and its generation is one that a real store would reach only by losing its Raft state 254 times.
 func recoveryMark(epoch uint64) uint64 {
 	return shard.MemberOf(shard.PlaceholderMember(0, epoch), shard.Displaces-1)
 }
@@ -175,8 +124,9 @@ func recoveryMark(epoch uint64) uint64 {
 // RecoveredIn returns the epoch of the latest recovery that a state records up to a Raft index, or 0 (rule R99).
 func RecoveredIn(state *State, index uint64) (epoch uint64) {
 	for _, id := range state.Replaced {
-		if at := shard.StoreOf(id); id == recoveryMark(at) && at <= index {
-			epoch = max(epoch, at)
+		marked := shard.StoreOf(id) // if id is a mark: its recovery's epoch, which is also its Raft index
+		if id == recoveryMark(marked) && marked <= index {
+			epoch = max(epoch, marked)
 		}
 	}
 
@@ -185,7 +135,10 @@ func RecoveredIn(state *State, index uint64) (epoch uint64) {
 
 // MemberSince reports whether a store has been a member at any time since the recovery of the given epoch.
 func MemberSince(state *State, epoch, id uint64) bool {
-	later := state.Replaced[slices.Index(state.Replaced, recoveryMark(epoch))+1:]
+	later := state.Replaced // all of them, if the state does not record that recovery
+	if mark := slices.Index(later, recoveryMark(epoch)); mark >= 0 {
+		later = later[mark+1:]
+	}
 
 	return slices.ContainsFunc(slices.Concat(state.Members, later), func(member uint64) bool {
 		return member != 0 && shard.StoreOf(member) == shard.StoreOf(id)

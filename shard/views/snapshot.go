@@ -14,8 +14,12 @@ import (
 // A snapshot is a State as numbers: some optional sections, and then the base. Each part begins with its format. A part
 // is written only once the cluster uses its feature, so that earlier releases can read the state until then.
 
-// The formats of the base, which has a header, the members, their starts and versions, the replaced stores and the
-// views.
+// The formats of the base. In each, it begins like this:
+//
+//	header    format, Index, Version, two halves of Incarnation, and the numbers of nodes, shards and replaced stores
+//	nodes     each node's member id, then each node's start number and nonce, then each node's version
+//	replaced  the member id of each replaced store
+//	views     each shard's epoch, leader and backup, and 1 if the backup is in sync, or else 0
 const (
 	stateFormat   = 2
 	resizedFormat = 3 // the topology follows

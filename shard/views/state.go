@@ -37,8 +37,12 @@ type State struct {
 	// Invariant: a member's start number never decreases (rule R23).
 	Starts []Start
 
-	Speaks   []uint64 // for each node, the highest protocol version that its latest process supports
-	Replaced []uint64 // ids of former members, oldest first, which may never rejoin; invariant: append-only
+	Speaks []uint64 // for each node, the highest protocol version that its latest process supports
+
+	// Replaced holds the ids of former members, which may never rejoin, and a recoveryMark for each recovery.
+	//
+	// Invariant: it is append-only, so the oldest come first.
+	Replaced []uint64
 
 	// Topology has nothing but zones until an operator first changes the nodes.
 	//

@@ -67,7 +67,7 @@ func applyLearner(state State, numbers []uint64) (State, error) {
 	urgent := keepsBackup && isUrgent(t, v, s) && mayLearn(&state, v, move.To)
 
 	switch {
-	case (ordinary || urgent) && slices.Max(t.Learners) == shard.NoNode: // one move at a time (rule R39)
+	case (ordinary || urgent) && !hasLearner(t): // one move at a time (rule R39)
 		t.Revision++
 		t.Learners = slices.Clone(t.Learners)
 		t.Learners[s] = move.To
@@ -111,8 +111,12 @@ func clearLearners(t shard.Topology, before, after []shard.View) shard.Topology 
 	return t
 }
 
-// appendTopology appends the encoding of a topology: a header, the slots, the ring and the former ring, and then the
-// target, the former target and the learner of each shard.
+// appendTopology appends the encoding of a topology:
+//
+//	header      revision, operation's kind, course and replicas, and the lengths of slots, ring and former ring
+//	each slot   status, length of the name, length of the address, name, address
+//	the rings   the nodes of the ring, and then those of the former ring
+//	each shard  two nodes of the target, two of the former target, and the learner plus 1, or 0 for none
 func appendTopology(numbers []uint64, t *shard.Topology) []uint64 {
 	op := &t.Operation
 	course := uint64(0)
@@ -145,7 +149,7 @@ func appendTopology(numbers []uint64, t *shard.Topology) []uint64 {
 	return numbers
 }
 
-// The encodings of an operation's flags, which exclude each other.
+// An operation's course encodes its flags, which exclude each other. It is 0 if neither is set.
 const (
 	cancelledCourse = 1
 	healingCourse   = 2

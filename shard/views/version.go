@@ -77,8 +77,8 @@ func raiseVersion(c Service, now int64) Service {
 		restarted := slices.ContainsFunc(c.State.Starts, func(s Start) bool { return s.Number > 1 })
 		forIndexes := len(c.FirstIndexes) > 0 && c.State.Version < capability.Indexes
 		forUnique := c.FirstUnique && c.State.Version < capability.Unique
-		isNew := c.Timing.RaiseNew && !restarted
-		if isNew || founding || forIndexes || forUnique {
+		isNew := founding || (c.Timing.RaiseNew && !restarted)
+		if isNew || forIndexes || forUnique { // a new cluster has no earlier release to return to
 			c.raiseAt = now
 		}
 	case (isLeader || founding) && now >= c.raiseAt:
