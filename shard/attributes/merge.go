@@ -22,6 +22,8 @@ func Merge(current, patch string) string {
 	out.Grow(len(current) + len(patch))
 	out.WriteByte('{')
 
+	// open is the stack of objects that are being written. Each turn takes one member of the innermost: first those that
+	// it had, and then those of its patch.
 	for open := append(make([]merging, 0, 4), startMerging(current, patch)); len(open) > 0; {
 		inner := &open[len(open)-1]
 
@@ -39,11 +41,13 @@ func Merge(current, patch string) string {
 			continue
 		}
 
+		// Each change is used once, so a member of the patch that the object had is skipped when its turn comes.
 		change := inner.changes[name]
 		if change != "" {
 			delete(inner.changes, name)
 		}
-		if change == RemoveAll || change == "" && value == "" {
+		isUsed := change == "" && value == ""
+		if change == RemoveAll || isUsed {
 			continue
 		}
 

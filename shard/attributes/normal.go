@@ -46,12 +46,13 @@ func (f Fault) Error() string { return f.Place + ": " + f.Reason }
 // Normalize returns the normal form of attributes or of a merge patch: a JSON object, or null.
 func Normalize(value []byte) (string, *Fault) {
 	if kind := jsontext.Value(value).Kind(); kind != '{' && kind != 'n' {
-		return "", &Fault{"attributes", "expected an object"}
+		return "", &Fault{Place: "attributes", Reason: "expected an object"}
 	}
 
 	text, err := jsontext.AppendFormat(make([]byte, 0, len(value)), value)
 
-	// Reading token by token finds the depth and the place of an error, but doubles the cost.
+	// Reading token by token finds the depth and the place of an error, but doubles the cost. So do it only after an
+	// error, or if there are enough braces and brackets to nest too deeply.
 	if err != nil || bytes.Count(value, []byte("{"))+bytes.Count(value, []byte("[")) > MaxDepth {
 		dec := jsontext.NewDecoder(bytes.NewBuffer(value))
 		_, cause := dec.ReadToken()
@@ -66,11 +67,12 @@ func Normalize(value []byte) (string, *Fault) {
 			reason = TooDeep
 		}
 		if err != nil || reason == TooDeep {
-			return "", &Fault{strings.Join(slices.AppendSeq([]string{"attributes"}, pointer.Tokens()), "."), reason}
+			place := slices.AppendSeq([]string{"attributes"}, pointer.Tokens())
+			return "", &Fault{Place: strings.Join(place, "."), Reason: reason}
 		}
 	}
 	if len(text) > MaxPatch {
-		return "", &Fault{"attributes", TooLarge}
+		return "", &Fault{Place: "attributes", Reason: TooLarge}
 	}
 
 	return string(text), nil

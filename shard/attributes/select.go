@@ -17,7 +17,7 @@ func AppendSelected(b []byte, prefix, text string, paths Paths, hidden []string)
 		return b
 	case paths == nil && len(hidden) == 0:
 		return append(append(b, prefix...), text...)
-	case paths == nil:
+	case paths == nil: // copy everything, and then cut each hidden member out, with the brace or comma before it
 		start := len(b) + len(prefix)
 		b = append(append(b, prefix...), text...)
 		for unseen := len(hidden); unseen > 0 && HasMember(text); {
@@ -33,24 +33,25 @@ func AppendSelected(b []byte, prefix, text string, paths Paths, hidden []string)
 		if len(b)-start <= len("{}") {
 			return b[:start-len(prefix)]
 		}
-		b[start] = '{' // a hidden first member took it along
+		b[start] = '{' // a comma, if the first member was cut out
 		return b
 	}
 
+	// Copy the selected members. open is the stack of objects that are being written.
 	type object struct {
-		paths Paths
-		undo  int // the length of b without the object and its name
+		paths Paths // the selection within it
+		undo  int   // the length of b without the object and its name
 	}
-	open := append(make([]object, 0, 4), object{paths, len(b)})
+	open := append(make([]object, 0, 4), object{paths: paths, undo: len(b)})
 	b = slices.Grow(b, len(prefix)+len(text))
 	b = append(append(b, prefix...), '{')
 
 	// Each member is written with a comma after it, and the last comma becomes the closing brace.
 	for len(open) > 0 {
 		inner := open[len(open)-1]
-		if !HasMember(text) {
+		if !HasMember(text) { // the innermost object ends
 			switch {
-			case b[len(b)-1] == '{':
+			case b[len(b)-1] == '{': // nothing was selected from it
 				b = b[:inner.undo]
 			case len(open) > 1:
 				b = append(b[:len(b)-1], "},"...)
@@ -66,10 +67,10 @@ func AppendSelected(b []byte, prefix, text string, paths Paths, hidden []string)
 		value, rest := Next(afterName)
 		within, listed := inner.paths[keyOf(name)]
 		shown := listed && (len(open) > 1 || !slices.Contains(hidden, keyOf(name)))
-		if shown && within == nil {
+		if shown && within == nil { // copy the whole member
 			b = append(append(b, text[1:len(text)-len(rest)]...), ',')
-		} else if shown && isObject(value) {
-			open = append(open, object{within, len(b)})
+		} else if shown && isObject(value) { // continue inside it
+			open = append(open, object{paths: within, undo: len(b)})
 			b = append(append(b, name...), ":{"...)
 			rest = afterName[1:]
 		}

@@ -9,7 +9,7 @@ import "tandem/shard"
 // the reset and then loses the connection therefore gets the reset and the copy again, even if the missing writes are
 // available by then.
 func resetShards(f *State, now int64) (lines []Lines) {
-	announce := f.checkpointAt == 0
+	announce := f.checkpointAt == 0 // a checkpoint must come first; a connection always begins with one
 	for i := range f.tracks {
 		if t := &f.tracks[i]; t.gaps > 0 && t.reply.State != shard.ChangesFound && !t.unavailable {
 			p := &f.token.Progress[i]
@@ -114,8 +114,8 @@ func onPage(f *State, e *Event) (lines []Lines) {
 	if e.Page.Reason != "" {
 		t.reason = e.Page.Reason
 		t.pageFailures++
-		f.changed = f.changed || t.pageFailures == 2
-		if t.pageFailures%2 == 1 {
+		f.changed = f.changed || t.pageFailures == 2 // both replicas have failed, so the shard counts as unavailable
+		if triedOnlyOne := t.pageFailures%2 == 1; triedOnlyOne {
 			q.Node = otherReplica(e.Views[q.Shard], q.Node)
 			f.page = &q
 		}
@@ -123,7 +123,7 @@ func onPage(f *State, e *Event) (lines []Lines) {
 	}
 	t.node, t.pageFailures = q.Node, 0
 
-	size := 1
+	size := 1 // the page's bytes; never 0, because it is a divisor
 	kept := make([]shard.Record, 0, len(e.Page.Users))
 	for _, user := range e.Page.Users {
 		size += len(user.ID) + shard.RecordText(&user)
@@ -144,6 +144,7 @@ func onPage(f *State, e *Event) (lines []Lines) {
 		kept = kept[n:]
 	}
 
+	// A short page is the shard's last. After a full one, size the next to about pageBytes, but grow gradually.
 	if n := len(e.Page.Users); n < q.Limit {
 		p.Phase, p.After = Settling, ""
 	} else {

@@ -14,7 +14,7 @@ func beginRound(f *State, e *Event) []Query {
 	f.retrying = false
 
 	views := make([]shard.View, len(f.tracks))
-	avoided := map[[2]int]bool{}
+	avoided := map[[2]int]bool{} // by node and index in views
 	for i, p := range f.token.Progress {
 		views[i] = e.Views[p.Shard]
 		if t := &f.tracks[i]; e.Now < t.avoidUntil && views[i].InSync {
@@ -32,7 +32,7 @@ func beginRound(f *State, e *Event) []Query {
 		i := (k + f.rounds) % len(nodes)
 		p := &f.token.Progress[i]
 		queries[k] = Query{Node: nodes[i], Shard: p.Shard, Origin: f.options.Origin, After: p.Position}
-		if f.options.Origin == shard.FromPosition && p.Phase < Scanning {
+		if f.options.Origin == shard.FromPosition && p.Phase < Scanning { // the shard has no position yet
 			queries[k].Origin = shard.FromNow
 		}
 	}
@@ -55,7 +55,7 @@ func onReplies(f *State, e *Event) (again []Query) {
 			t.asked, t.gaps = q.Node, 0
 			t.reply = reply
 		}
-		reply.Outdated = reply.Outdated && t.reply.Outdated
+		reply.Outdated = reply.Outdated && t.reply.Outdated // after a retry, it must hold for both replicas
 
 		switch reply.State {
 		case shard.ChangesFound:
@@ -73,7 +73,7 @@ func onReplies(f *State, e *Event) (again []Query) {
 		case shard.ChangesUnavailable:
 			t.reason = reply.Reason
 			t.reply.Outdated = reply.Outdated
-		default:
+		default: // a gap: the writes have expired, or the log has diverged
 			t.reply = reply
 			t.gaps++
 		}
@@ -114,8 +114,8 @@ func markUnavailable(f *State, now int64) {
 		// A gap (missing writes) is confirmed if both replicas report it, or if one does and the other stays
 		// unavailable for gapGrace. A feed that has no positions yet cannot have a gap: if the oldest write that it
 		// asked for has just expired, the next round asks for the new oldest one.
-		isGap := t.gaps == 2 || t.gaps == 1 && now-t.failingSince >= gapGrace
-		isGap = isGap && f.options.Origin == shard.FromPosition
+		isConfirmed := t.gaps == 2 || (t.gaps == 1 && now-t.failingSince >= gapGrace)
+		isGap := isConfirmed && f.options.Origin == shard.FromPosition
 
 		unavailable := t.reply.State != shard.ChangesFound && !isGap
 		f.changed = f.changed || unavailable != t.unavailable
@@ -151,11 +151,7 @@ func deliverWrites(f *State, now int64) (lines []Lines) {
 		p := &f.token.Progress[i]
 		writes := f.tracks[i].reply.Entries
 		f.tracks[i].reply.Entries = nil
-		if f.tracks[i].reply.State != shard.ChangesFound || p.Phase < Scanning {
-			continue
-		}
-
-		if len(writes) == 0 {
+		if f.tracks[i].reply.State != shard.ChangesFound || p.Phase < Scanning || len(writes) == 0 {
 			continue
 		}
 

@@ -97,10 +97,10 @@ type track struct {
 	target    uint64 // while Settling: the LSN at which the copy is complete
 	hasTarget bool
 
-	unavailable  bool  // the latest round could not read the shard from either replica
-	pageFailures int   // consecutive failed requests for a page
-	failingSince int64 // when the shard's rounds or page requests began to fail (see isFailing)
-	reason       string
+	unavailable  bool   // the latest round could not read the shard from either replica
+	pageFailures int    // consecutive failed requests for a page
+	failingSince int64  // when the shard's rounds or page requests began to fail (see isFailing)
+	reason       string // why the latest of them failed
 }
 
 // Event is the input of Step. It carries the outcome of the previous Effects: Replies after queries, or Page after a

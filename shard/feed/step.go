@@ -15,11 +15,14 @@ func Step(f State, e *Event) (State, Effects) {
 			"recreated; start again without a token"}
 	}
 
+	// First handle the response to the page request or the round in flight, if there is one.
 	var fx Effects
 	switch {
 	case f.page != nil:
 		fx.Lines = onPage(&f, e)
-		if f.page == nil && e.Page.Reason == "" && !e.Backlog && e.Now-f.began < roundEvery {
+		succeeded := f.page == nil && e.Page.Reason == ""
+		roundIsDue := e.Now-f.began >= roundEvery
+		if succeeded && !roundIsDue && !e.Backlog {
 			f.page = nextPage(&f)
 		}
 
@@ -29,6 +32,7 @@ func Step(f State, e *Event) (State, Effects) {
 			return f, Effects{Queries: f.queries}
 		}
 
+		// The round is over.
 		markUnavailable(&f, e.Now)
 		fx.End, fx.Reason = endingBefore(&f, e)
 		if fx.End != 0 {
@@ -64,10 +68,11 @@ func Step(f State, e *Event) (State, Effects) {
 		}
 	}
 
+	// Then ask for the next page, or begin the next round.
 	switch {
 	case f.page != nil:
 		fx.Page = f.page
-	case e.Page.Reason != "" && !hasHealthyScan(&f):
+	case e.Page.Reason != "" && !hasHealthyScan(&f): // do not repeat a failing copy at full speed
 		fx.Pause = minPause
 	default:
 		f.queries = beginRound(&f, e)

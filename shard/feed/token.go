@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"math"
 
 	"tandem/shard"
 )
@@ -65,6 +66,12 @@ func NewToken(incarnation [16]byte, shards int, p Partition) Token {
 
 // EncodeToken returns a token as text that needs no escaping in a URL. The text includes a checksum to detect
 // truncation and typos. It is not signed, because a token grants nothing that its holder could not request anyway.
+//
+// The text is the base64 of these bytes, in which each number is a uvarint:
+//
+//	header      tokenFormat, the 16 bytes of the incarnation, Shards, Partition.Index, Partition.Of
+//	each shard  epoch<<phaseBits | phase, the LSN, and while Scanning the length and the bytes of After
+//	checksum    the CRC-32 of all that, in four bytes
 func EncodeToken(t Token) string {
 	b := append(make([]byte, 0, 64+8*len(t.Progress)), tokenFormat)
 	b = append(b, t.Incarnation[:]...)
@@ -106,6 +113,7 @@ func DecodeToken(text string) (Token, error) {
 	t.Incarnation = [16]byte(b[1:])
 	b = b[1+len(t.Incarnation) : end]
 
+	// next reads one number. It clears valid if that is missing or above limit.
 	valid := true
 	next := func(limit uint64) uint64 {
 		n, size := binary.Uvarint(b)
@@ -124,9 +132,9 @@ func DecodeToken(text string) (Token, error) {
 
 	scans := 0
 	for s := t.Partition.Index; valid && s < t.Shards; s += t.Partition.Of {
-		head := next(1<<64 - 1)
+		head := next(math.MaxUint64)
 		p := Progress{Shard: s, Phase: Phase(head & (1<<phaseBits - 1))}
-		p.Position = shard.Position{Epoch: head >> phaseBits, LSN: next(1<<63 - 1)}
+		p.Position = shard.Position{Epoch: head >> phaseBits, LSN: next(math.MaxInt64)}
 		if p.Phase == Scanning {
 			size := int(next(shard.MaxID))
 			p.After = string(b[:min(size, len(b))])

@@ -49,7 +49,7 @@ func NextTask(s State, enabled Enabled) Task {
 		switch buckets := s.Progress[i]; {
 		case buckets == Stale, buckets > 0 && !isWanted:
 			remove.Indexes |= bit
-		case !Has(enabled.Set, i), Has(s.Ready, i):
+		case !Has(enabled.Set, i), Has(s.Ready, i): // nothing is left to do
 		case buckets == Complete:
 			publish.Indexes |= bit
 		case buckets < fill.First: // fill an index that is behind others first, so that it can then share their scan
@@ -57,7 +57,7 @@ func NextTask(s State, enabled Enabled) Task {
 			fill.First = buckets
 		case buckets == fill.First:
 			fill.Indexes |= bit
-		default:
+		default: // stop where an index that is ahead can join the scan
 			fill.End = min(fill.End, buckets)
 		}
 	}

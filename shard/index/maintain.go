@@ -14,7 +14,8 @@ type Change struct {
 	Value  search.IndexValue
 }
 
-// Maintain appends to out the changes that log entries cause in the buckets that are already indexed (rule R54).
+// Maintain appends to out the changes that log entries cause in the buckets that are already indexed (rule R54). It
+// also returns the state, in which an index is Stale if an entry does not say which records its user had.
 func Maintain(s State, l shard.Layout, entries []shard.Entry, out []Change) (State, []Change) {
 	old, now := make([]search.IndexValue, 0, 4), make([]search.IndexValue, 0, 4)
 
@@ -41,6 +42,7 @@ func Maintain(s State, l shard.Layout, entries []shard.Entry, out []Change) (Sta
 				continue
 			case unchanged:
 				continue
+			case absent: // a new user has no records to remove
 			case told:
 				old = search.IndexValues(old, name, value, isSparse)
 			}

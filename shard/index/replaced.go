@@ -12,7 +12,10 @@ import (
 type Values [Slots]search.FieldValue
 
 // Replaced returns the shard.Entry.Replaced of a write that changes a user's values, or deletes the user. It names the
-// fields whose records stay too, which shows a replica that the leader knew of their indexes (rule R108).
+// fields whose records stay too, which shows a replica that the leader knew of their indexes (rule R108). Each former
+// value is wrapped in an array, so that the empty array can mean that the records stay:
+//
+//	{"name":["Ada"],"attributes.city":[null],"created":[]}
 func Replaced(fields *Fields, before, after *Values, result shard.Result) string {
 	var text strings.Builder
 	text.Grow(64)
@@ -52,7 +55,7 @@ func replacedValue(e *shard.Entry, i shard.Index, name string) (search.FieldValu
 	switch {
 	case e.Result == shard.Created:
 		return search.FieldValue{}, absent
-	case i < shard.NumIndexes && e.Before.Known:
+	case i < shard.NumIndexes && e.Before.Known: // email and group have their own place in the entry
 		old, now := e.Before.Group, e.Group
 		if i == shard.EmailIndex {
 			old, now = int64(e.Before.EmailHash), int64(shard.EmailHash(e.Email))

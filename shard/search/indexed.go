@@ -60,6 +60,7 @@ func IndexValues(buffer []IndexValue, name string, v FieldValue, isSparse bool) 
 		return append(values, IndexValue{Number: v.Number})
 	}
 
+	// A scalar has one index value. An array continues below with its elements, and an object as its own only member.
 	key, text := make([]byte, 0, 64), make([]byte, 0, 64)
 	members := append(make([]string, 0, 8), v.JSON)
 	switch isTime := name == "created" || name == "updated"; {
@@ -74,6 +75,7 @@ func IndexValues(buffer []IndexValue, name string, v FieldValue, isSparse bool) 
 		return append(values, IndexValue{Text: string(appendRank(text, appendKey(key, v.JSON), false))})
 	}
 
+	// List each member that is a scalar, and the keys of each that is an object.
 	for _, member := range members {
 		key = appendKey(key[:0], member)
 		if key[0] != otherKey {
@@ -158,20 +160,22 @@ func IndexRank(value, id string, descending bool) []byte {
 }
 
 // Proves reports whether a query selects every user with an index value of a field, so that a count need not read them.
-// False proves nothing.
+// It follows the steps like Matches, and returns false as soon as one needs more than the index value.
 func Proves(m *Matcher, field, value string) bool {
 	rank, isElement := strings.CutPrefix(value, elementMark)
-	if mayBeCut := len(rank) > maxRankedBytes; mayBeCut || rank[0] > stringKey {
+	mayBeCut, isScalar := len(rank) > maxRankedBytes, rank[0] <= stringKey
+	if mayBeCut || !isScalar {
 		return false
 	}
-	key := []byte(strings.ReplaceAll(strings.TrimSuffix(rank, rankEnd), "\x00\x01", "\x00"))
+	key := []byte(strings.ReplaceAll(strings.TrimSuffix(rank, rankEnd), "\x00\x01", "\x00")) // undoes appendRank
 
 	for i := 0; i < len(m.steps); {
 		s := &m.steps[i]
 		advance := s.Else
+		comparesKeys := !s.caseless && s.Op != Present && s.operator.test != nil
 
 		switch {
-		case s.Field != field, s.caseless, s.Op == Present, s.operator.test == nil:
+		case s.Field != field || !comparesKeys:
 			return false
 		case s.operator.members && bytes.Equal(key, s.key):
 			advance = s.Then

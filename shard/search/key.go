@@ -10,7 +10,8 @@ import (
 	"tandem/shard"
 )
 
-// The first byte of a key is its value's type, in ascending order.
+// The first byte of a key is its value's type, in ascending order. A boolean continues with 'f' or 't', and a string
+// with its text.
 const (
 	booleanKey = iota + 1
 	numberKey
@@ -44,15 +45,18 @@ func appendKey(b []byte, value string) []byte {
 		return b
 	}
 
+	// The value is a number. Leave room for its exponent, which is known only after the digits.
 	b = append(b, numberKey, positive)
-	sign := len(b) - 1
-	b = binary.BigEndian.AppendUint64(b, 0) // the exponent, which is known only after the digits
-	digits := len(b)
+	signAt := len(b) - 1
+	exponentAt := len(b)
+	b = binary.BigEndian.AppendUint64(b, 0)
+	digitsAt := len(b)
 
+	// Copy the digits from the first that is not 0, and count how far the point lies after the start of those.
 	exponent, inFraction := int64(0), false
 	for i, c := range []byte(value) {
-		if c|0x20 == 'e' {
-			shift, _ := strconv.ParseInt(value[i+1:], 10, 62) // saturates
+		if c == 'e' || c == 'E' {
+			shift, _ := strconv.ParseInt(value[i+1:], 10, 62) // saturates, so that the sum cannot overflow
 			exponent += shift
 			break
 		}
@@ -61,25 +65,25 @@ func appendKey(b []byte, value string) []byte {
 		case c == '-':
 		case c == '.':
 			inFraction = true
-		case c != '0' || len(b) > digits:
+		case c != '0' || len(b) > digitsAt:
 			b = append(b, c)
 			if !inFraction {
 				exponent++
 			}
-		case inFraction:
+		case inFraction: // a leading zero, as in 0.05
 			exponent--
 		}
 	}
 
-	if len(b) == digits {
-		return append(b[:sign], zero)
+	if len(b) == digitsAt {
+		return append(b[:signAt], zero)
 	}
 	b = bytes.TrimRight(b, "0")
-	binary.BigEndian.PutUint64(b[sign+1:], uint64(exponent)+1<<63)
+	binary.BigEndian.PutUint64(b[exponentAt:], uint64(exponent)+1<<63)
 	if value[0] == '-' {
 		b = append(b, 0) // so that -1 follows -1.5
-		invert(b[sign+1:])
-		b[sign] = negative
+		invert(b[exponentAt:])
+		b[signAt] = negative
 	}
 
 	return b
@@ -117,13 +121,18 @@ func appendIntegerKey(b []byte, n int64) []byte {
 // maxRankedBytes is how much of a value decides the order, because a cursor contains it.
 const maxRankedBytes = 256
 
-// appendRank appends the rank of a user whose value has the given key, or none, up to the id that ends it.
+// appendRank appends a user's rank without the id that ends it. key is that of the user's value, or empty for none.
+// Users without a value to order by come last in both directions. Indexes store ascending ranks.
+//
+//	"ab"       03 61 62 00 00
+//	"a\u0000"  03 61 00 01 00 00
+//	null       ff
 func appendRank(b, key []byte, descending bool) []byte {
 	if len(key) == 0 || key[0] == otherKey {
 		return append(b, otherKey)
 	}
 
-	// Two zeros end the key, so that it precedes the keys that begin with it.
+	// Two zeros end the key, so that it precedes the keys that begin with it. A zero within it is followed by a one.
 	start := len(b)
 	for _, c := range key[:min(len(key), 1+maxRankedBytes)] {
 		b = append(b, c)

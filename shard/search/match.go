@@ -30,7 +30,7 @@ type step struct {
 	operator Operator
 	caseless bool     // replaces the flag in Op
 	path     []string // the keys of an attribute, each as JSON and with its colon; nil for any other field
-	key      []byte   // of the value
+	key      []byte   // of the term's value, in the form in which Matches makes the keys of the field
 }
 
 // rankUser is the operator of the step that sets Matcher.Rank. It holds if that is within the query's bounds.
@@ -67,7 +67,7 @@ func NewMatcher(q *Query) *Matcher {
 		switch {
 		case t.Op == Contains:
 			s.key = AppendFolded(nil, string(s.key[1:]))
-		case t.Field[0] == '"':
+		case t.Field[0] == '"': // an attribute
 			for name := range strings.SplitSeq(t.Field, pathSeparator) {
 				s.path = append(s.path, name+":")
 			}
@@ -75,10 +75,11 @@ func NewMatcher(q *Query) *Matcher {
 			m.NeedsID = true
 		case t.Field == "email":
 			lowerASCII(s.key)
-		case t.Field != "name": // the group or a time
+		case t.Field != "name":
+			// The group and the times are integers. The digits of a fraction make the key sort between n and n+1.
 			whole, fraction, _ := strings.Cut(t.Value, ".")
 			n, _ := strconv.ParseInt(whole, 10, 64)
-			s.key = append(appendIntegerKey(nil, n), strings.TrimRight(fraction, "0")...) // between n and n+1
+			s.key = append(appendIntegerKey(nil, n), strings.TrimRight(fraction, "0")...)
 		}
 		m.steps = append(m.steps, s)
 	}
@@ -87,7 +88,7 @@ func NewMatcher(q *Query) *Matcher {
 }
 
 // Matches reports whether a query selects a user. It runs for each user of a scan, so it decodes only what a step
-// examines, and reuses the memory of m.
+// examines, and reuses the memory of m. For each step it finds out whether the step holds, and then takes its jump.
 func Matches(m *Matcher, user *shard.Record) bool {
 	m.folded = m.folded[:0]
 
@@ -98,7 +99,7 @@ func Matches(m *Matcher, user *shard.Record) bool {
 		m.key = m.key[:0]
 
 		switch {
-		case s.Op == Contains:
+		case s.Op == Contains: // a word of the name or the email
 			if len(m.folded) == 0 {
 				m.folded = append(AppendFolded(m.folded, user.Name), nameEnd)
 				m.folded = AppendFolded(m.folded, user.Email)
@@ -146,6 +147,7 @@ func Matches(m *Matcher, user *shard.Record) bool {
 			holds = isBelow(m.Rank, m.query.Below) && bytes.Compare(m.Rank, m.query.Above) > 0
 		}
 
+		// Jump forward, or reject the user (see Term).
 		advance := s.Else
 		if holds {
 			advance = s.Then

@@ -88,6 +88,8 @@ func equals(s *step, key []byte, _ string) bool { return bytes.Equal(key, s.key)
 
 func differs(s *step, key []byte, _ string) bool { return !bytes.Equal(key, s.key) }
 
+// isInOrder holds only for values of the same type. The shift turns the results -1, 0 and 1 of a comparison into the
+// bits Less, Equal and Greater.
 func isInOrder(s *step, key []byte, _ string) bool {
 	return key[0] == s.key[0] && s.Op&(Less<<(bytes.Compare(key, s.key)+1)) != 0
 }
@@ -95,6 +97,7 @@ func isInOrder(s *step, key []byte, _ string) bool {
 // isPresent is not for attributes, which Matches tests without making a key.
 func isPresent(_ *step, key []byte, _ string) bool { return len(key) > 1 }
 
+// isSpeltAlike also lets the string "7" match the number 7, and "true" the boolean.
 func isSpeltAlike(s *step, key []byte, value string) bool {
 	return bytes.Equal(key, s.key) || (key[0] < stringKey && value == string(s.key[1:]))
 }

@@ -8,16 +8,23 @@ import (
 	"tandem/shard/attributes"
 )
 
-// FromKey returns attributes in normal form from the colon after a top-level key on, or "". name is the key as JSON,
-// with that colon. A scan spends much of its time here, so it jumps to the key instead of reading the members before
-// it; BenchmarkMatchAttribute shows the gain.
+// FromKey returns attributes in normal form from the colon after a top-level key on, or "" if they lack the key. name
+// is the key as JSON, with that colon: {"a":1,"b":2} and "b": give :2}.
+//
+// A scan spends much of its time here, so it searches for the name instead of reading the members before it;
+// BenchmarkMatchAttribute shows the gain. The name may also occur in a string or a nested object, so each occurrence
+// must then be shown to be at the top level.
 func FromKey(text, name string) string {
-	depth, read := 0, 0 // the number of open objects after that many bytes, which end outside a string
-	const ones = 0x0101010101010101
-	initials, colon := ones*uint64(name[1]), len(name)-2
+	const ones = 0x0101010101010101 // times a byte, it repeats that byte eight times
+	initials := ones * uint64(name[1])
+	colon := len(name) - 2 // how far the colon lies after the key's first byte
+
+	read := 0  // the braces in text[:read] are counted; that part ends outside a string
+	depth := 0 // the number of objects that are open after it
 
 	for at := 2; at+colon < len(text); at++ { // at follows the key's opening quote
-		// Test eight places at once for the key's first byte and its colon. strings.Index stops at every first byte.
+		// Find the next occurrence. Test eight places at once for the key's first byte and its colon, which leaves a zero
+		// byte in differences where both match. strings.Index would stop at every first byte.
 		for raw := []byte(text); at+colon+8 < len(raw); at += 8 {
 			differences := binary.LittleEndian.Uint64(raw[at:at+8]) ^ initials
 			differences |= binary.LittleEndian.Uint64(raw[at+colon:at+colon+8]) ^ (ones * ':')
@@ -30,15 +37,17 @@ func FromKey(text, name string) string {
 			continue
 		}
 
-		// Often no nested object precedes the key. An unescaped quote before a letter can only begin a string.
+		// The usual case: no nested object precedes the name. An unescaped quote before a letter can only begin a string.
 		isLetter := (name[1]|0x20)-'a' < 26
-		if read == 0 && isLetter && text[at-2] != '\\' && strings.IndexByte(text[1:at], '{') < 0 {
+		beginsString := isLetter && text[at-2] != '\\'
+		if read == 0 && beginsString && strings.IndexByte(text[1:at], '{') < 0 {
 			return text[at+colon:]
 		}
 
-		// Without escapes, a byte is outside strings if an even number of quotes precede it.
+		// Without escapes, a byte is outside strings if an even number of quotes precede it. If the name may be inside
+		// one, give up the search and read each member.
 		between := text[read : at-1]
-		if strings.Contains(between, `\`) || strings.Count(between, `"`)%2 != 0 { // in doubt, read each member
+		if strings.Contains(between, `\`) || strings.Count(between, `"`)%2 != 0 {
 			for attributes.HasMember(text) {
 				found, afterName := attributes.Next(text)
 				if found == name[:len(name)-1] {
@@ -48,11 +57,14 @@ func FromKey(text, name string) string {
 			}
 			return ""
 		}
+
+		// The name is a key. Count the braces outside strings to learn whether it belongs to the outermost object.
 		for _, brace := range [...]byte{'{', '}'} {
 			rest, quotes := between, 0
 			for i := strings.IndexByte(rest, brace); i >= 0; i = strings.IndexByte(rest, brace) {
 				quotes += strings.Count(rest[:i], `"`)
-				depth += (1 - quotes%2) * nesting(brace)
+				outside := 1 - quotes%2 // 1 outside a string, and 0 inside
+				depth += outside * nesting(brace)
 				rest = rest[i+1:]
 			}
 		}
@@ -77,21 +89,31 @@ func nesting(c byte) int {
 	return 0
 }
 
-// AppendValues appends what the value that FromKey found has under a path of further names. With members, an array
-// under a key stands for its members.
+// AppendValues appends the values that lie under a path of further names in text, a result of FromKey. With members, an
+// array under a key stands for its elements. An object at the end of the path may be cut to its first two bytes.
+//
+//	text                     path  members  values
+//	:{"b":[1,2]}}            "b":  false    [1,2]
+//	:[{"b":1},{"b":[2,3]}]}  "b":  true     1, 2 and 3
 func AppendValues(values []string, text string, path []string, members bool) []string {
-	objects, entered := 0, 0 // the open objects on the path; those and arrays
+	entered := 0 // the objects and arrays that are open
+	objects := 0 // the objects among those; the keys of the innermost are compared with path[objects-1]
+
+	// text always begins with the punctuation that precedes the next name or value.
 	for text != "" && (entered > 0 || text[0] == ':') {
 		switch before := text[0]; {
-		case before == '}', before == ']':
-			objects, entered = objects+nesting(before), entered-1
+		case before == '}', before == ']': // leave an object or an array
+			objects += nesting(before)
+			entered--
 			text = text[1:]
-		case text[1] == '{' && objects < len(path), text[1] == '[' && members && before == ':':
-			objects, entered = objects+nesting(text[1]), entered+1
+		case text[1] == '{' && objects < len(path), // enter an object on the path
+			text[1] == '[' && members && before == ':': // or an array, unless it is an element itself
+			objects += nesting(text[1])
+			entered++
 			text = text[1:]
 		case text[1] == '{' && entered == 0: // it only matters whether an object is empty, so leave it unread
 			return append(values, text[1:3])
-		default:
+		default: // skip a member that is off the path, or take a value at its end
 			item, rest := attributes.Next(text)
 			isName := rest[0] == ':'
 			if isName && !strings.HasPrefix(text[1:], path[objects-1]) {

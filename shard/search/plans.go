@@ -32,15 +32,15 @@ func PlansFor(m *Matcher, fields []string) Plans {
 	terms := m.query.Terms
 	steps := m.steps[len(m.steps)-len(terms):] // without the step that ranks
 	plans := Plans{Terms: slices.Repeat([]Access{{Index: NoIndex}}, len(terms)), Order: Access{Index: NoIndex}}
-	best := slices.Repeat([]int{Unusable}, len(terms))
+	best := slices.Repeat([]int{Unusable}, len(terms)) // each term's lowest cost so far
 
 	for n, field := range fields {
 		limits := make([]limit, len(terms))
-		var served []int
+		var served []int // the terms that this index serves better than any earlier one
 		for i := range terms {
 			guess := guessCost(&terms[i], field)
 			switch s := &steps[i]; {
-			case guess == Unusable && s.Field != field:
+			case guess == Unusable && s.Field != field: // the term says nothing about this field
 				limits[i].within = everyone
 			case guess >= wholeIndex: // a missing value satisfies no operator
 				limits[i].within = allRecords
@@ -126,9 +126,11 @@ func guessCost(t *Term, field string) int {
 
 	switch {
 	case !isOnPath:
+		return Unusable
 	case isKeyTest:
 		return someValues
-	case below != "":
+	case below != "": // the index has nothing else of what lies below its field
+		return Unusable
 	case field == "email":
 		if t.Op == Equal && isString && t.Value != `""` { // the empty email has no record
 			return someValues
@@ -177,12 +179,15 @@ func Cheapest(terms []Term, costs []int) (chosen []int, cost int) {
 			fails = rejected
 		}
 
+		// Advance whichever branch is behind, until the two meet. A branch that rejects need not meet the other.
 		early, late := min(holds, fails), max(holds, fails)
 		for early != late && late != rejected {
 			early, late = min(joins[early], late), max(joins[early], late)
 		}
 		joins[i] = min(early, selected)
 
+		// Take the cheapest of three covers: this term and the cover of the users who fail it, the covers of both
+		// branches, or the cover from where the branches meet.
 		withThis := slices.Concat([]int{i}, covers[fails])
 		withLater := slices.Concat(covers[holds], covers[fails])
 		slices.Sort(withLater)

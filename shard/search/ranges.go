@@ -20,18 +20,18 @@ type Range struct{ From, To string }
 const lastPosition = "\xff\xff"
 
 var (
-	allRecords = Range{"", noValue + lastPosition}
+	allRecords = Range{From: "", To: noValue + lastPosition}
 
 	// absent stands for the users who lack the field. A sparse index has no record of them.
-	absent = Range{allRecords.To, allRecords.To + lastPosition}
+	absent = Range{From: allRecords.To, To: allRecords.To + lastPosition}
 
-	everyone = Range{"", absent.To}
-	ranked   = Range{"", elementMark}
-	unranked = Range{elementMark, absent.To}
+	everyone = Range{From: "", To: absent.To}
+	ranked   = Range{From: "", To: elementMark}        // the users with a value to order by
+	unranked = Range{From: elementMark, To: absent.To} // all others
 )
 
 // Only returns the records of one index value.
-func Only(value string) Range { return Range{value, value + lastPosition} }
+func Only(value string) Range { return Range{From: value, To: value + lastPosition} }
 
 // limit is what one term says about the records of the users who satisfy it, in one index.
 type limit struct {
@@ -88,12 +88,14 @@ func comparedRange(s *step) Range {
 	value := string(appendRank(nil, s.key, false))
 	if s.Op == StartsWith {
 		prefix := strings.TrimSuffix(value, rankEnd)
-		return Range{prefix, prefix + "\xff"} // UTF-8 has no such byte
+		return Range{From: prefix, To: prefix + "\xff"} // UTF-8 has no such byte
 	}
 
+	// Begin with the value's own records, and extend them to the first or last value of its type. A strict comparison
+	// leaves the value out, unless its rank is cut short and so also stands for other values.
 	r := Only(value)
 	if isWhole := len(s.key) <= maxRankedBytes; isWhole && s.Op&Equal == 0 {
-		r.From, r.To = r.To, r.From // the value itself is outside
+		r.From, r.To = r.To, r.From // an extension now begins after the value, or ends before it
 	}
 	if s.Op&Less != 0 {
 		r.From = string(s.key[:1])
@@ -108,11 +110,12 @@ func comparedRange(s *step) Range {
 // memberRanges returns the records of the users who satisfy a term that looks into arrays, in any order.
 func memberRanges(s *step) []Range {
 	ranges := []Range{Only(crowdedValue)}
-	if s.Op == Present {
+	if s.Op == Present { // the last name of the path is a key of the indexed object
 		key := appendKey(nil, strings.TrimSuffix(s.path[len(s.path)-1], ":"))
 		return append(ranges, Only(string(appendRank([]byte(keyMark), key, false))))
 	}
 
+	// Collect the keys of all values that match. Under HasLooseText, each space may also be a plus.
 	keys := [][]byte{s.key}
 	for i, c := range s.key {
 		if s.Op == HasLooseText && s.key[0] == stringKey && c == ' ' {
@@ -127,6 +130,7 @@ func memberRanges(s *step) []Range {
 		}
 	}
 
+	// A user may have each of them as its value, or as an element.
 	for _, key := range keys {
 		if value := string(appendRank(nil, key, false)); value != noValue {
 			ranges = append(ranges, Only(value), Only(elementMark+value))
@@ -148,6 +152,7 @@ func InBounds(ranges []Range, q *Query) (narrowed []Range, more bool) {
 		return intersect(ranges, unranked), false
 	}
 
+	// The index is ascending, so the bounds of a descending query are inverted and change places.
 	lower, upper := bytes.Clone(q.Above), bytes.Clone(q.Below)
 	if string(q.Below) >= FirstUnranked {
 		upper = nil
@@ -159,6 +164,7 @@ func InBounds(ranges []Range, q *Query) (narrowed []Range, more bool) {
 		lower, upper = upper, lower
 	}
 
+	// A bound is an index value and an id. Other users may share that value, so all its records stay in.
 	bounds := ranked
 	bounds.From = string(lower[:IndexValueLen(lower)])
 	if n := IndexValueLen(upper); n > 0 {

@@ -27,6 +27,7 @@ func Canonical(name, text string, group int64) string {
 		isKnown := func(r rune) bool { return unicode.Is(assigned, r) }
 		isLater := func(r rune) bool { return !unicode.Is(assigned, r) }
 
+		// Alternate between a run of characters that unicodeVersion knows, which is folded, and a run of later ones.
 		var folded []byte
 		for text != "" {
 			rest := strings.TrimLeftFunc(text, isKnown)
@@ -41,7 +42,7 @@ func Canonical(name, text string, group int64) string {
 			folded = append(folded, rest[:len(rest)-len(text)]...)
 		}
 		text = string(folded)
-	case ignoresCase, shard.FieldOf(name) == shard.EmailField:
+	case ignoresCase, shard.FieldOf(name) == shard.EmailField: // an email always ignores the case of A to Z
 		lower := []byte(text)
 		for i, b := range lower {
 			if 'A' <= b && b <= 'Z' {

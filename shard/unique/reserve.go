@@ -16,8 +16,11 @@ func reserveAll(job *Job) Next {
 		return single(WriteUser, shard.Change{ID: job.user.ID})
 	}
 
+	// A reservation normally names the job's user, who gets a token. But once a walk or a sweep has fenced the owners,
+	// it names those that have the value, and gives a token only if that is the job's user alone.
 	owners, upTo := []string{job.user.ID}, job.epoch
-	if kept := job.holders[:min(len(job.holders), shard.MaxOwners)]; job.goal != writing && len(job.met) > 0 {
+	if job.goal != writing && len(job.met) > 0 {
+		kept := keptOwners(job)
 		if !slices.Equal(kept, owners) {
 			upTo = 0
 		}
@@ -35,6 +38,9 @@ func reserveAll(job *Job) Next {
 
 	return Next{Kind: Reserve, Requests: requests}
 }
+
+// keptOwners returns as many of a value's holders as its reservation can name.
+func keptOwners(job *Job) []string { return job.holders[:min(len(job.holders), shard.MaxOwners)] }
 
 // onReserved handles the responses of the reservations' leaders.
 func onReserved(job *Job, replies []shard.Reply) Next {
@@ -63,7 +69,7 @@ func onReserved(job *Job, replies []shard.Reply) Next {
 			job.setbacks++
 		}
 		return fenceAll(job)
-	case len(job.tokens) < len(job.wanted):
+	case len(job.tokens) < len(job.wanted): // a takeover has failed, but nobody is in the way
 		job.holders = nil
 		return reserveAll(job)
 	case job.goal == walking:
@@ -82,7 +88,7 @@ func meetOwners(job *Job, value int, r shard.Reservation) {
 
 	for _, id := range r.Owners {
 		if id != job.user.ID || job.goal != writing {
-			job.met = append(job.met, owner{id, value, r.Token})
+			job.met = append(job.met, owner{id: id, value: value, token: r.Token})
 		}
 		r.Token.UpTo = 0 // only the first owner can have a token
 	}
@@ -119,7 +125,7 @@ func onFenced(job *Job, replies []shard.Reply) Next {
 		// The write may be the retry of one that has succeeded, or fail for a reason that takes precedence. Only the
 		// user's leader knows.
 		return single(WriteUser, shard.Change{ID: job.user.ID})
-	case slices.Equal(job.holders[:min(len(job.holders), shard.MaxOwners)], job.owners):
+	case slices.Equal(keptOwners(job), job.owners): // the reservation already names the right users
 		return Next{Holders: job.holders}
 	}
 
@@ -135,6 +141,7 @@ func onWritten(job *Job, known Known, reply *shard.Reply) Next {
 		return refusal(job.taken)
 	}
 
+	// The write lacks a token. If the job had reserved that value and no token has expired, it has lost a race.
 	lacking := Value{Field: reply.Field, Reservation: reply.Record.ID}
 	isExpired := func(t shard.Token) bool { return t.UpTo < job.epoch }
 	if Includes(job.wanted, lacking.Reservation) && !slices.ContainsFunc(job.tokens, isExpired) {

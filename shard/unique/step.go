@@ -92,7 +92,8 @@ func pauseBefore(before, job *Job, outdated bool) int64 {
 
 	var pause int64
 	if setBack {
-		pause = min(firstPause<<min(before.setbacks, 8), maxPause)
+		const maxShift = 8 // beyond maxPause, and far from an overflow
+		pause = min(firstPause<<min(before.setbacks, maxShift), maxPause)
 	}
 	if job.goal == writing && yields && !outdated {
 		pause = max(pause, job.slowest)
@@ -101,7 +102,10 @@ func pauseBefore(before, job *Job, outdated bool) int64 {
 		return 0
 	}
 
-	return pause + int64(xxhash.Sum64String(job.user.ID)>>(before.setbacks%32)%uint64(pause))
+	// Step must be deterministic, so the jitter comes from the user's id. It changes with each setback.
+	jitter := xxhash.Sum64String(job.user.ID) >> (before.setbacks % 32)
+
+	return pause + int64(jitter%uint64(pause))
 }
 
 // goesFirst reports whether a writer has some of its tokens, and a lower id than the owners of its other values. If
@@ -147,9 +151,9 @@ func onRead(job *Job, reply *shard.Reply) Next {
 			return Next{Reply: *reply}
 		}
 		job.owners = job.owners[1:]
-	case reply.Result == shard.Found && !job.vacant:
+	case reply.Result == shard.Found && !job.vacant: // the first read of the reservation
 		job.owners = shard.ReservationOf(&reply.Record).Owners
-	default:
+	default: // there is no reservation, or its second read has confirmed the revision
 		return Next{Reply: shard.Reply{Result: shard.Missing}}
 	}
 

@@ -37,6 +37,7 @@ func Gained(constraints []shard.Constraint, before, after *shard.Record) (gained
 			continue
 		}
 
+		// An email is one text, and an attribute may be an array of them.
 		had, texts := []string{old}, []string{value}
 		allowed := true
 		if isAttribute {
@@ -47,6 +48,7 @@ func Gained(constraints []shard.Constraint, before, after *shard.Record) (gained
 			gained = append(gained, Value{Field: field})
 		}
 
+		// A text is gained unless the user had it, or it repeats an earlier element.
 		seen := make([]string, 0, 2*shard.MaxElements)
 		for _, text := range had {
 			if text != "" {
@@ -135,7 +137,7 @@ func Expected(constraints []shard.Constraint, field string) string {
 }
 
 // Listed returns the Detail of the reply Unreserved for a write that gains some values. No part of a value has a comma
-// or a space.
+// or a space, so a word for each value has its Field, Index and Reservation: "email,,ID1 attributes.logins,0,ID2".
 func Listed(gained []Value) string {
 	words := make([]string, len(gained))
 	for i, v := range gained {
