@@ -13,6 +13,8 @@ var sharedRows = map[string]row{
 	"internal/shell":   {pure: true},
 	"internal/scratch": {tool: true},
 
+	"internal/fieldtest": {tool: true},
+
 	"wire":              {},
 	"internal/textfile": {},
 	"wire/textapi":      {imports: []string{"shard", "shard/readiness"}},

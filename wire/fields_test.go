@@ -1,0 +1,39 @@
+package wire
+
+import (
+	"testing"
+
+	"tandem/internal/fieldtest"
+)
+
+// Each field with users is checked in every kind of frame that has it.
+func TestFramesKeepEveryFieldOfAUser(t *testing.T) {
+	user, entry := fieldtest.Filled[Record](), fieldtest.Filled[Entry]()
+	fieldtest.Check(t, "an entry", entry, user)
+
+	codec := NewCodec()
+	for kind, layout := range codec.Layouts() {
+		sent := Message{Kind: Kind(kind), Record: user, Records: []Record{user}, Entries: []Entry{entry}}
+		for _, shape := range layout.Fields {
+			if shape.Name != "record" && shape.Name != "records" && shape.Name != "entries" {
+				continue
+			}
+
+			var got Message
+			if err := codec.Decode(&got, codec.AppendFrame(nil, &sent)[HeadSize:]); err != nil {
+				t.Fatalf("%s: %v", layout.Name, err)
+			}
+
+			switch {
+			case shape.Name == "record":
+				fieldtest.Check(t, layout.Name, got.Record, user)
+			case shape.Name == "records":
+				fieldtest.Check(t, layout.Name, got.Records[0], user)
+			case sent.Kind == Events, sent.Kind == SnapEvents: // events update no index
+				fieldtest.Check(t, layout.Name, got.Entries[0], entry, "Before", "Replaced")
+			default:
+				fieldtest.Check(t, layout.Name, got.Entries[0], entry)
+			}
+		}
+	}
+}
