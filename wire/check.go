@@ -8,7 +8,8 @@ import (
 // MaxDepth is how deeply arrays may nest in a body.
 const MaxDepth = 8
 
-// Format bytes from the msgpack specification, section "Formats". Most mark the start or end of a range.
+// Format bytes from the msgpack specification, section "Formats". Every element begins with one. Most of these mark the
+// start or end of a range, and a "fix" format has its value or length in the format byte itself.
 const (
 	fixMap     = 0x80
 	fixArray   = 0x90
@@ -37,11 +38,38 @@ const (
 	fixNeg     = 0xe0
 )
 
+// These predicates classify a format byte.
+
+func isFixInt(c byte) bool    { return c < fixMap || c >= fixNeg }
+func isFixArray(c byte) bool  { return c >= fixArray && c < fixStr }
+func isFixString(c byte) bool { return c >= fixStr && c <= fixStrEnd }
+func isSizedInt(c byte) bool  { return c >= uint8Byte && c <= int64Byte }
+func isMap(c byte) bool       { return (c >= fixMap && c < fixArray) || c == map16 || c == map32 }
+
+func isExtension(c byte) bool {
+	isFixed := c >= fixExt1 && c <= fixExt16
+	return isFixed || (c >= ext8 && c <= ext32)
+}
+
+// hasLengthField reports whether a length follows the format byte of a byte string, a string or an array.
+func hasLengthField(c byte) bool {
+	isBinary := c >= bin8 && c <= bin32
+	return isBinary || (c >= str8 && c <= array32)
+}
+
 // payloadSizes gives the number of bytes that follow each format byte from 0xc0 to 0xdf. For a format with a length
 // field, it gives the size of that field.
 var payloadSizes = [32]int{
-	0, 0, 0, 0, 1, 2, 4, 1, 2, 4, 4, 8, 1, 2, 4, 8,
-	1, 2, 4, 8, 2, 3, 5, 9, 17, 1, 2, 4, 2, 4, 2, 4,
+	0, 0, 0, 0, // nil, never used, false, true
+	1, 2, 4, // bin
+	1, 2, 4, // ext
+	4, 8, // float
+	1, 2, 4, 8, // uint
+	1, 2, 4, 8, // int
+	2, 3, 5, 9, 17, // fixext
+	1, 2, 4, // str
+	2, 4, // array
+	2, 4, // map
 }
 
 // Check verifies that a body is safe to pass to the msgpack library. The body must be exactly one array, nested at most
@@ -60,7 +88,8 @@ func Check(body []byte) error {
 		}
 		remaining[depth]--
 		if pos >= len(body) {
-			return fmt.Errorf("%w: byte %d: expected %d more elements, found the end of the frame", ErrFrame, pos, remaining[depth]+1)
+			return fmt.Errorf("%w: byte %d: expected %d more elements, found the end of the frame",
+				ErrFrame, pos, remaining[depth]+1)
 		}
 
 		begin := pos
@@ -69,16 +98,16 @@ func Check(body []byte) error {
 
 		// The format byte gives the number of elements (count) or of payload bytes (skip) that follow.
 		var count, skip int
-		isArray := c&0xf0 == fixArray || c == array16 || c == array32
+		isArray := isFixArray(c) || c == array16 || c == array32
 		switch {
 		case depth == 0 && !isArray:
 			return fmt.Errorf("%w: byte 0: expected an array, found 0x%02x", ErrFrame, c)
-		case c < fixMap || c >= fixNeg: // a small integer, contained in the format byte
-		case c&0xf0 == fixArray:
-			count = int(c & 0x0f)
-		case c >= fixStr && c <= fixStrEnd:
-			skip = int(c & 0x1f)
-		case c < fixArray, c == map16, c == map32, c == neverUsed, c >= ext8 && c <= ext32, c >= fixExt1 && c <= fixExt16:
+		case isFixInt(c): // nothing follows
+		case isFixArray(c):
+			count = int(c - fixArray)
+		case isFixString(c):
+			skip = int(c - fixStr)
+		case isMap(c), isExtension(c), c == neverUsed:
 			return fmt.Errorf("%w: byte %d: expected nil, a boolean, a number, a string, bytes or an array, found 0x%02x",
 				ErrFrame, begin, c)
 		default:
@@ -88,9 +117,8 @@ func Check(body []byte) error {
 			return fmt.Errorf("%w: byte %d: expected %d bytes, %d are left", ErrFrame, begin, skip, len(body)-pos)
 		}
 
-		// For the bin, str and array formats with a length field, skip is at this point only the size of that field.
-		// Read the field to get the number of elements (count) or of payload bytes (skip).
-		if (c >= bin8 && c <= bin32) || (c >= str8 && c <= array32) {
+		// If the format has a length field, skip is so far only the size of that field. Read it to get count or skip.
+		if hasLengthField(c) {
 			var padded [8]byte
 			copy(padded[8-skip:], body[pos:pos+skip])
 			pos += skip
@@ -101,6 +129,7 @@ func Check(body []byte) error {
 				skip = 0
 			}
 		}
+		// Every element takes at least one byte, so the bytes that are left also limit the count.
 		if skip > len(body)-pos || count > len(body)-pos {
 			return fmt.Errorf("%w: byte %d: expected a length of at most the %d bytes left, found %d",
 				ErrFrame, begin, len(body)-pos, skip+count)

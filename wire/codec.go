@@ -37,19 +37,21 @@ func NewCodec() Codec {
 // Agree returns the codec for the highest version that both this side and the sender of g support. It returns false if
 // there is no such version.
 func (c Codec) Agree(g Greeting) (Codec, bool) {
-	version := min(c.maxVersion, g.Most)
-	overlaps := g.Least <= c.maxVersion && g.Most >= c.minVersion
-	return Codec{c.minVersion, c.maxVersion, version, c.layouts, c.buffers}, overlaps
+	return c.As(min(c.maxVersion, g.Most)), sharesVersion(&g, c.minVersion, c.maxVersion)
 }
 
 // As returns the codec for a version that has already been negotiated.
 func (c Codec) As(version uint64) Codec {
-	return Codec{c.minVersion, c.maxVersion, version, c.layouts, c.buffers}
+	negotiated := c
+	negotiated.version = version
+	return negotiated
 }
 
 // WithBuffers returns a codec that reuses its scratch memory for all frames. Only one goroutine may use it.
 func (c Codec) WithBuffers() Codec {
-	return Codec{c.minVersion, c.maxVersion, c.version, c.layouts, &buffers{}}
+	buffered := c
+	buffered.buffers = &buffers{}
+	return buffered
 }
 
 // Version returns the protocol version in use.
@@ -72,6 +74,23 @@ const checksumSize = 5
 // frameReserve is the capacity reserved for a frame, not counting names, emails, attributes and entries.
 const frameReserve = 256
 
+// leadingElements is the number of elements with which every body begins: the kind and the request id.
+const leadingElements = 2
+
+// countElements returns how many elements follow the leading ones in a frame of a kind: those of the fields that the
+// version has, and any checksum.
+func countElements(kind Kind, fields []field, version uint64) (n int) {
+	for i := range fields {
+		if inVersion(&fields[i], version) {
+			n++
+		}
+	}
+	if hasChecksum[kind] {
+		n++
+	}
+	return n
+}
+
 // AppendFrame appends m to b as one frame, including the header, and returns the extended slice. It panics if the body
 // exceeds MaxFrame: senders split lists at PageBytes, so a longer body is a bug.
 func (c Codec) AppendFrame(b []byte, m *Message) []byte {
@@ -93,19 +112,9 @@ func (c Codec) AppendFrame(b []byte, m *Message) []byte {
 	enc := scratch.encoder
 	scratch.out = *bytes.NewBuffer(append(b, Uint32Byte, 0, 0, 0, 0))
 
+	// Encode the body. Writes to a bytes.Buffer cannot fail.
 	layout := c.layouts[m.Kind]
-	elements := 2 // kind and request id
-	for i := range layout {
-		if inVersion(&layout[i], c.version) {
-			elements++
-		}
-	}
-	if hasChecksum[m.Kind] {
-		elements++
-	}
-
-	// Writes to a bytes.Buffer cannot fail.
-	_ = enc.EncodeArrayLen(elements)
+	_ = enc.EncodeArrayLen(leadingElements + countElements(m.Kind, layout, c.version))
 	_ = enc.EncodeUint(uint64(m.Kind))
 	_ = enc.EncodeUint(m.ID)
 	for i := range layout {
@@ -114,7 +123,7 @@ func (c Codec) AppendFrame(b []byte, m *Message) []byte {
 		}
 	}
 	b = scratch.out.Bytes()
-	scratch.out = bytes.Buffer{}
+	scratch.out = bytes.Buffer{} // the codec must not keep the caller's memory
 
 	if hasChecksum[m.Kind] {
 		crc := crc32.Checksum(b[frameStart+HeadSize:], castagnoli)
@@ -150,8 +159,9 @@ func (c Codec) Decode(m *Message, body []byte) error {
 	dec.in.Reset(body)
 	dec.Reset(&dec.in)
 
+	// The leading elements are the same in every kind and version.
 	elements, _ := dec.DecodeArrayLen() // Check has verified that the body is an array
-	if elements < 2 {
+	if elements < leadingElements {
 		return fmt.Errorf("%w: byte 0: expected an array of kind, request id and fields, found %d elements",
 			ErrFrame, elements)
 	}
@@ -171,16 +181,17 @@ func (c Codec) Decode(m *Message, body []byte) error {
 
 	layout := c.layouts[kind]
 	version := c.version
-	want := 2 // kind and request id
+	want := leadingElements
 
 	// A greeting determines the version of the fields that follow it.
-	if (m.Kind == Hello || m.Kind == Welcome) && elements > 2 {
+	hasGreeting := m.Kind == Hello || m.Kind == Welcome
+	if hasGreeting && elements > leadingElements {
 		pos = position(dec)
 		if err := layout[0].decode(dec, m); err != nil {
 			return fmt.Errorf("%w: byte %d: field %s: %w", ErrFrame, pos, layout[0].name, err)
 		}
-		if m.Greeting.Most < c.minVersion || m.Greeting.Least > c.maxVersion {
-			return nil
+		if !sharesVersion(&m.Greeting, c.minVersion, c.maxVersion) {
+			return nil // the caller rejects the peer for its version
 		}
 
 		layout = layout[1:]
@@ -188,14 +199,8 @@ func (c Codec) Decode(m *Message, body []byte) error {
 		want++
 	}
 
-	for i := range layout {
-		if inVersion(&layout[i], version) {
-			want++
-		}
-	}
-	if hasChecksum[kind] {
-		want++
-	}
+	// The remaining elements must be exactly the fields of that version, and the checksum if the kind has one.
+	want += countElements(m.Kind, layout, version)
 	if elements != want {
 		return fmt.Errorf("%w: byte 0: expected %d elements for kind %d, found %d", ErrFrame, want, kind, elements)
 	}

@@ -39,7 +39,7 @@ func Decode(m *Message, body []byte) error {
 	return NewCodec().Decode(m, body)
 }
 
-// Replaced by the table in package capability.
+// The table in package capability has replaced the following names of protocol versions.
 
 // Deprecated: protocol versions are an internal matter.
 const Verifies = capability.Scrubs

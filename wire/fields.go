@@ -114,7 +114,7 @@ func conditionField(name string, ptr func(*Message) *Condition) field {
 }
 
 // writeCondition writes an empty array if there is no precondition, and otherwise the precondition's kind followed by
-// the epoch and LSN of each version.
+// the epoch and LSN of each version. For example, [2 3 17 4 20] is OneOf the versions 3-17 and 4-20.
 func writeCondition(e *msgpack.Encoder, c *Condition) error {
 	if c.Kind == 0 {
 		return e.EncodeArrayLen(0)
@@ -133,25 +133,26 @@ func readCondition(d *decoder, c *Condition) error {
 		return err
 	}
 
+	numbers := n - 1 // the epochs and LSNs after the kind
 	kind, err := readUint(d, math.MaxUint8)
 	switch {
 	case err != nil:
 		return fmt.Errorf("kind: %w", err)
 	case kind != AnyVersion && kind != OneOf:
 		return fmt.Errorf("kind: expected 1 or 2, found %d", kind)
-	case kind == AnyVersion && n != 1, n%2 == 0:
+	case kind == AnyVersion && numbers > 0, numbers%2 != 0:
 		return fmt.Errorf("expected nothing after kind 1 and pairs of epoch and lsn after kind 2, "+
-			"found kind %d and %d elements", kind, n-1)
+			"found kind %d and %d elements", kind, numbers)
 	}
 	c.Kind = uint8(kind)
 
-	for range n / 2 {
+	for range numbers / 2 {
 		epoch, epochErr := readUint(d, math.MaxUint64)
 		lsn, lsnErr := readUint(d, math.MaxUint64)
 		if err := cmp.Or(epochErr, lsnErr); err != nil {
 			return err
 		}
-		c.Versions = append(c.Versions, LogPosition{epoch, lsn})
+		c.Versions = append(c.Versions, LogPosition{Epoch: epoch, LSN: lsn})
 	}
 	return nil
 }

@@ -21,6 +21,9 @@ const (
 	PageBytes = MaxFrame / 2
 )
 
+// minReadStep is how many bytes of a body ReadFrame makes room for before any have arrived.
+const minReadStep = 4096
+
 // ErrFrame is wrapped by every error for a malformed frame. The error gives the byte offset and what was expected.
 var ErrFrame = errors.New("bad frame")
 
@@ -56,9 +59,10 @@ func ReadFrameUpTo(r *bufio.Reader, scratch []byte, maxSize int) ([]byte, error)
 		return nil, err
 	}
 
+	// Read in steps that at most double the body, so that memory is spent only on bytes that have arrived.
 	body := scratch[:0]
 	for len(body) < size {
-		step := min(size-len(body), max(len(body), 4096))
+		step := min(size-len(body), max(len(body), minReadStep))
 		body = slices.Grow(body, step)[:len(body)+step]
 
 		_, err := io.ReadFull(r, body[len(body)-step:])

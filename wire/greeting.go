@@ -19,11 +19,16 @@ type Greeting struct {
 	Incarnation [16]byte   // the cluster's UUID; zero until the sender knows it
 	Ring        uint64     // xxhash64 of the node names in ring order, joined by ","
 	Shards      uint64     // number of shards
-	Lease       int64      // the sender's --lease in ns; a gateway leaves Lease and all later fields zero
+	Lease       int64      // the sender's --lease in ns; a gateway leaves the fields from here to Start zero
 	Grace       int64      // the sender's --grace in ns
 	Store       uint64     // Raft member id of the sender's store
 	Start       StoreStart // identifies the sending process
-	Recovered   uint64     // the epoch of the latest recovery that the sender, also a gateway, knows
+	Recovered   uint64     // the epoch of the latest recovery that the sender knows of
+}
+
+// sharesVersion reports whether the sender of a greeting supports some version from minVersion to maxVersion.
+func sharesVersion(g *Greeting, minVersion, maxVersion uint64) bool {
+	return g.Least <= maxVersion && g.Most >= minVersion
 }
 
 // StoreStart identifies one run of a node's process. Number increases each time a process starts on the store, and
@@ -118,10 +123,10 @@ func readGreeting(d *decoder, m *Message, elements []field, minVersion, maxVersi
 	}
 
 	want := rangeElements
-	if g.Most >= minVersion && g.Least <= maxVersion {
+	if sharesVersion(g, minVersion, maxVersion) {
 		want = greetingLen(elements, g.Most)
 		peerIsNewer := g.Most > maxVersion
-		if n < want || n > want && !peerIsNewer {
+		if n < want || (n > want && !peerIsNewer) {
 			return fmt.Errorf("expected %d elements, found %d", want, n)
 		}
 	}

@@ -8,8 +8,6 @@ import (
 	"strings"
 
 	"github.com/vmihailenco/msgpack/v5"
-
-	"tandem/internal/capability"
 )
 
 // listField returns a field for a list of at most maxLen items. The list is one flat array, in which each item takes
@@ -45,6 +43,7 @@ func readItemCount(d *decoder, elements []Shape, maxItems int) (int, error) {
 		return n / len(elements), err
 	}
 
+	// Name what an item consists of, as in "expected pairs of epoch and lsn".
 	items := "groups"
 	if len(elements) == 2 {
 		items = "pairs"
@@ -98,6 +97,8 @@ func pairListField[T any](name string, maxLen int, p pair[T], ptr func(*Message)
 			return cmp.Or(errs[:]...)
 		}, ptr)
 }
+
+// Each read function below reads all elements of an item, and leaves it to firstError to report the one that failed.
 
 func writeView(e *msgpack.Encoder, v *View) error {
 	return errors.Join(e.EncodeUint(v.Epoch), e.EncodeUint(v.Leader), e.EncodeUint(v.Backup), e.EncodeBool(v.InSync))
@@ -172,51 +173,4 @@ func readRun(d *decoder, r *Run) error {
 	r.Count, errs[6] = readUint(d, maxEntries)
 	r.State = uint8(state)
 	return firstError(errs[:], runElements)
-}
-
-var (
-	beforeElements = append(uintElements("entry", "emailhash"), Shape{Name: "group", Type: Signed})
-
-	// befores carries the Before of each entry that has one. In a frame's layout it must come after the field entries,
-	// because it refers to the entries by index. It is a separate field so that entries is encoded in the same way in
-	// all protocol versions.
-	befores = addedIn(capability.IndexFrames, newField(repeated("befores", beforeElements), encodeBefores, decodeBefores))
-)
-
-func encodeBefores(e *msgpack.Encoder, m *Message) error {
-	known := 0
-	for i := range m.Entries {
-		if m.Entries[i].Before.Known {
-			known++
-		}
-	}
-
-	err := e.EncodeArrayLen(len(beforeElements) * known)
-	for i := range m.Entries {
-		if b := &m.Entries[i].Before; b.Known {
-			err = errors.Join(err, e.EncodeUint(uint64(i)), e.EncodeUint(uint64(b.EmailHash)), e.EncodeInt(b.Group))
-		}
-	}
-	return err
-}
-
-func decodeBefores(d *decoder, m *Message) error {
-	n, err := readItemCount(d, beforeElements, len(m.Entries))
-	if err != nil {
-		return err
-	}
-
-	for range n {
-		var entry, hash uint64
-		var group int64
-		var errs [3]error
-		entry, errs[0] = readUint(d, uint64(len(m.Entries)-1))
-		hash, errs[1] = readUint(d, math.MaxUint32)
-		group, errs[2] = readInt(d)
-		if err := firstError(errs[:], beforeElements); err != nil {
-			return err
-		}
-		m.Entries[entry].Before = Before{Known: true, EmailHash: uint32(hash), Group: group}
-	}
-	return nil
 }

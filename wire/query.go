@@ -7,7 +7,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// Protocol version 5 has frozen the elements of a Query. Any further condition travels as a term of the Selection.
+// The elements of a Query are fixed since protocol version 5. Any further condition travels as a term of the Selection.
 var (
 	attributeElements = []Shape{{Name: "key", Type: String}, {Name: "text", Type: String}}
 	queryElements     = []Shape{
@@ -49,7 +49,7 @@ func decodeQuery(d *decoder, m *Message) error {
 	for ; n > 0 && errs[4] == nil; n-- {
 		key, keyErr := readString(d)
 		text, textErr := readString(d)
-		q.Attributes = append(q.Attributes, struct{ Key, Text string }{key, text})
+		q.Attributes = append(q.Attributes, struct{ Key, Text string }{Key: key, Text: text})
 		errs[4] = cmp.Or(keyErr, textErr)
 	}
 	return firstError(errs[:], queryElements)

@@ -33,12 +33,12 @@ func peek(d *decoder) byte {
 // readUint reads an integer from 0 to maxValue in any msgpack integer format.
 func readUint(d *decoder, maxValue uint64) (uint64, error) {
 	c := peek(d)
-	if c >= fixMap && (c < uint8Byte || c > int64Byte) {
+	if isSmallPositive := c < fixMap; !isSmallPositive && !isSizedInt(c) {
 		return 0, fmt.Errorf("expected an unsigned integer, found 0x%02x", c)
 	}
 
 	n, err := d.DecodeUint64()
-	if c >= int8Byte && int64(n) < 0 {
+	if isSigned := c >= int8Byte; isSigned && int64(n) < 0 {
 		return 0, fmt.Errorf("expected an unsigned integer, found %d", int64(n))
 	}
 	if n > maxValue {
@@ -50,7 +50,7 @@ func readUint(d *decoder, maxValue uint64) (uint64, error) {
 // readInt reads an integer that fits in an int64, in any msgpack integer format.
 func readInt(d *decoder) (int64, error) {
 	c := peek(d)
-	if c >= fixMap && c < fixNeg && (c < uint8Byte || c > int64Byte) {
+	if !isFixInt(c) && !isSizedInt(c) {
 		return 0, fmt.Errorf("expected an integer, found 0x%02x", c)
 	}
 
@@ -64,7 +64,7 @@ func readInt(d *decoder) (int64, error) {
 // readString reads a string. All strings of a body share d.tail, so a frame needs only one allocation for them.
 func readString(d *decoder) (string, error) {
 	c := peek(d)
-	if (c < fixStr || c > fixStrEnd) && (c < str8 || c > str32) {
+	if !isFixString(c) && (c < str8 || c > str32) {
 		return "", fmt.Errorf("expected a string, found 0x%02x", c)
 	}
 
@@ -80,8 +80,9 @@ func readString(d *decoder) (string, error) {
 	if d.tail == "" {
 		d.tail = string(d.body[len(d.body)-left:])
 	}
+	unread := d.tail[len(d.tail)-left:]
 	_, err = d.in.Seek(int64(n), io.SeekCurrent)
-	return d.tail[len(d.tail)-left:][:n], err
+	return unread[:n], err
 }
 
 func readBool(d *decoder) (bool, error) {

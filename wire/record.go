@@ -12,8 +12,8 @@ import (
 // plainElements is the number of elements of a record before the version capability.AttributeFrames.
 const plainElements = 6
 
-// recordFields returns the three fields that contain records, for the versions in which a record has the given
-// elements.
+// recordFields returns the fields for Message.Record, Message.Records and Message.Entries in the versions from since to
+// until, in which a record has the given elements. As in a field, an until of 0 sets no limit.
 func recordFields(elements []Shape, since, until uint64) (one, list, log field) {
 	n := len(elements)
 	shape := tuple("record", elements)
@@ -59,13 +59,15 @@ func inOutcome(record field) field {
 	record.decode = func(d *decoder, m *Message) error {
 		err := readRecord(d, &m.Record, elements)
 		if NamesField(m.Result) {
-			m.Detail = m.Record.Email // which keeps it too, for programs that predate Detail
+			m.Detail = m.Record.Email // Email stays set, for programs that predate Detail
 		}
 		return err
 	}
 	return record
 }
 
+// writeRecord writes [id name email group epoch lsn created updated attributes], or only the first plainElements of
+// these.
 func writeRecord(e *msgpack.Encoder, r *Record, elements int) error {
 	err := errors.Join(e.EncodeArrayLen(elements), e.EncodeString(r.ID), e.EncodeString(r.Name),
 		e.EncodeString(r.Email), e.EncodeInt(r.Group), e.EncodeUint(r.Epoch), e.EncodeUint(r.LSN))
@@ -95,7 +97,8 @@ func readRecord(d *decoder, r *Record, elements int) error {
 	return firstError(errs[:], recordElements)
 }
 
-// writeEntry writes an entry whose record has the given number of elements.
+// writeEntry writes the request id, result, record and wall time of an entry. The record has the given number of
+// elements.
 func writeEntry(e *msgpack.Encoder, n *Entry, elements int) error {
 	r := Record{ID: n.ID, Name: n.Name, Email: n.Email, Group: n.Group, Epoch: n.Epoch, LSN: n.LSN,
 		Attributes: n.Attributes, Created: n.Created, Updated: n.Updated}
@@ -103,6 +106,7 @@ func writeEntry(e *msgpack.Encoder, n *Entry, elements int) error {
 		e.EncodeInt(n.Wall))
 }
 
+// entryReader returns the inverse of writeEntry.
 func entryReader(elements int) func(*decoder, *Entry) error {
 	return func(d *decoder, entry *Entry) error {
 		var r Record

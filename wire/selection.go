@@ -10,23 +10,28 @@ import (
 	"tandem/internal/capability"
 )
 
-// Selection is the general form of a search. The package comment describes its fields.
+// Selection is the general form of a search: which users it selects, and in what order. Package shard/search defines
+// terms and ranks.
 type Selection struct {
 	Terms []Term
 
-	Order             string
-	Descending, Count bool
-	Above, Below      []byte
+	Order        string // the field to order by; "" for none
+	Descending   bool
+	Count        bool   // asks for the number of matches
+	Above, Below []byte // with an Order, only users whose rank lies between these match
 
-	Index string // protocol versions before capability.FieldIndexFrames do not transmit it
+	// Index names an index that can serve the search, or is "" for a scan. Protocol versions before
+	// capability.FieldIndexFrames do not transmit it.
+	Index string
 }
 
-// Term is one test of a Selection.
+// Term is one test of a user. The terms of a Selection form a branching program, which selects a user by reaching the
+// end.
 type Term = struct {
 	Field      string
-	Op         uint8
-	Value      string
-	Then, Else uint64
+	Op         uint8  // an operator of package shard/search
+	Value      string // a JSON string, number or boolean
+	Then, Else uint64 // how many terms to advance if the test succeeds, and if it fails; 0 rejects the user
 }
 
 const maxTerms = 1024

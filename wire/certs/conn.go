@@ -35,13 +35,13 @@ type connEvent struct {
 // Answer wraps an accepted connection. It does no I/O; call Meet next.
 func Answer(s Source, raw net.Conn) Conn {
 	current := s.Now()
-	return Conn{tls.Server(raw, current.server), s, current.Leaf}
+	return Conn{Conn: tls.Server(raw, current.server), source: s, own: current.Leaf}
 }
 
 // Call wraps a dialed connection. It does no I/O; call Meet next.
 func Call(s Source, raw net.Conn) Conn {
 	current := s.Now()
-	return Conn{tls.Client(raw, current.client), s, current.Leaf}
+	return Conn{Conn: tls.Client(raw, current.client), source: s, own: current.Leaf}
 }
 
 // Meet performs the TLS handshake within the connection's deadlines, verifies the peer's certificate and returns its
@@ -65,10 +65,10 @@ func Meet(c Conn) (shard.Identity, error) {
 	}
 	identity, err := shard.ReadIdentity(uris)
 	if err != nil {
-		return shard.Identity{}, invalidError{chain[0], err}
+		return shard.Identity{}, invalidError{cert: chain[0], cause: err}
 	}
 
-	c.source.events <- connEvent{c, chain, identity}
+	c.source.events <- connEvent{conn: c, chain: chain, peer: identity}
 	return identity, nil
 }
 

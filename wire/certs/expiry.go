@@ -30,7 +30,7 @@ func Expiries(s Source, https *tls.Config) map[string]time.Time {
 		maps.Copy(all, *s.clients.Load())
 	}
 	if https != nil {
-		pair, _ := https.GetCertificate(nil) // that of Server cannot fail
+		pair, _ := https.GetCertificate(nil) // the function that Server sets never fails
 		all[OfHTTPS] = servedExpiry(pair)
 	}
 	return all
@@ -77,8 +77,9 @@ func clientExpiries(conns map[Conn]connEvent) map[string]time.Time {
 	return all
 }
 
-// closeOutdated closes one of a direct client's connections that still use an expiring certificate after its renewal.
-// The node would otherwise warn of that certificate, and close all these connections at once when it expires.
+// closeOutdated closes a connection on which a direct client still presents an expiring certificate that it has since
+// renewed. The node would otherwise warn of that certificate, and close all such connections at once when it expires.
+// Each call closes at most one, so that the others keep serving.
 func closeOutdated(current *x509.Certificate, conns map[Conn]connEvent) {
 	for conn := range conns {
 		if time.Until(conn.own.NotAfter) < ExpiryWarning && current.NotAfter.After(conn.own.NotAfter) {

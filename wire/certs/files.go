@@ -10,11 +10,9 @@ import (
 	"fmt"
 	"math/big"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
-	"tandem/internal/host"
 	"tandem/internal/textfile"
 	"tandem/shard"
 )
@@ -22,44 +20,12 @@ import (
 // ErrFiles means that a certificate, key or revocation file is missing or malformed.
 var ErrFiles = errors.New("bad certificate files")
 
-// The file names within a --certs directory. The first three are those of a Kubernetes TLS secret.
-const (
-	CAName      = "ca.crt"  // one or more CA certificates in PEM
-	CertName    = "tls.crt" // this process's certificate in PEM
-	KeyName     = "tls.key" // this process's private key in PEM
-	RevokedName = "revoked" // optional: a CRL in PEM, or one hexadecimal serial number per line
-)
-
 // contents holds the bytes of the CA, certificate, key and revocation files.
 type contents struct{ ca, cert, key, revoked []byte }
 
 func equalContents(a, b contents) bool {
 	return bytes.Equal(a.ca, b.ca) && bytes.Equal(a.cert, b.cert) && bytes.Equal(a.key, b.key) &&
 		bytes.Equal(a.revoked, b.revoked)
-}
-
-// resolvePaths sets each empty file path to the file of the standard name in the --certs directory.
-func resolvePaths(s Settings) (Settings, error) {
-	if s.Certs != "" {
-		s.TLSCA = cmp.Or(s.TLSCA, filepath.Join(s.Certs, CAName))
-		s.TLSCert = cmp.Or(s.TLSCert, filepath.Join(s.Certs, CertName))
-		s.TLSKey = cmp.Or(s.TLSKey, filepath.Join(s.Certs, KeyName))
-		s.TLSRevoked = cmp.Or(s.TLSRevoked, filepath.Join(s.Certs, RevokedName))
-	}
-
-	return s, Check(s)
-}
-
-// Check rejects settings that name only some of the CA, certificate and key files. The error wraps host.ErrSettings and
-// ErrFiles.
-func Check(s Settings) error {
-	isOff := s == Settings{Insecure: s.Insecure}
-	if isOff || s.Certs != "" || s.TLSCA != "" && s.TLSCert != "" && s.TLSKey != "" {
-		return nil
-	}
-
-	return fmt.Errorf("%w: %w: expected --certs, or all of --tls-ca, --tls-cert and --tls-key; found %q, %q and %q",
-		host.ErrSettings, ErrFiles, s.TLSCA, s.TLSCert, s.TLSKey)
 }
 
 // readFiles reads the files at the paths filled in by resolvePaths. The revocation file is optional.
@@ -128,7 +94,7 @@ func parseCredentials(paths Settings, files contents, trust Trust, want shard.Id
 	}
 	identity, err := shard.ReadIdentity(uris)
 	if err != nil {
-		return Credentials{}, fmt.Errorf("%s: %w", paths.TLSCert, invalidError{chain[0], err})
+		return Credentials{}, fmt.Errorf("%s: %w", paths.TLSCert, invalidError{cert: chain[0], cause: err})
 	}
 	if reason := shard.Unentitled(identity, want.Cluster, want.Role, cmp.Or(want.Name, identity.Name)); reason != "" {
 		return Credentials{}, fmt.Errorf("%w: %s: %s", ErrCertificate, paths.TLSCert, reason)

@@ -20,6 +20,9 @@ import (
 // backdate is how long before its creation a certificate becomes valid, to allow for clocks that are behind.
 const backdate = 5 * time.Minute
 
+// serialBits is the size of a random serial number. RFC 5280 allows 20 bytes.
+const serialBits = 120
+
 // Pair is a certificate and its private key, both in PEM.
 type Pair struct{ Cert, Key []byte }
 
@@ -112,7 +115,7 @@ func sign(template, caCert *x509.Certificate, caKey *ecdsa.PrivateKey) (Pair, er
 	if err != nil {
 		return Pair{}, err
 	}
-	template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120))
+	template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), serialBits))
 	if err != nil {
 		return Pair{}, err
 	}

@@ -36,7 +36,7 @@ func Judge(t Trust, chain []*x509.Certificate, now time.Time) (shard.Identity, e
 
 	identity, err := shard.ReadIdentity(uris)
 	if err != nil {
-		return shard.Identity{}, invalidError{chain[0], err}
+		return shard.Identity{}, invalidError{cert: chain[0], cause: err}
 	}
 	return identity, nil
 }
@@ -54,10 +54,10 @@ func verifyChain(t Trust, chain []*x509.Certificate, now time.Time) (
 
 	if now.Before(leaf.NotBefore) {
 		err := fmt.Errorf("it is not valid before %v; the time is %v", leaf.NotBefore.UTC(), now.UTC())
-		return nil, nil, invalidError{leaf, err}
+		return nil, nil, invalidError{cert: leaf, cause: err}
 	}
 	if now.After(leaf.NotAfter) {
-		return nil, nil, invalidError{leaf, fmt.Errorf("it expired at %v", leaf.NotAfter.UTC())}
+		return nil, nil, invalidError{cert: leaf, cause: fmt.Errorf("it expired at %v", leaf.NotAfter.UTC())}
 	}
 
 	intermediates := x509.NewCertPool()
@@ -71,14 +71,14 @@ func verifyChain(t Trust, chain []*x509.Certificate, now time.Time) (
 		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
 	if err != nil {
-		return nil, nil, invalidError{leaf, err}
+		return nil, nil, invalidError{cert: leaf, cause: err}
 	}
 
 	// Each path leads from the leaf to a trusted CA, which may be the leaf itself.
 	for _, path := range paths {
 		issuer := path[min(1, len(path)-1)]
 		if t.Revoked[leaf.SerialNumber.Text(16)] || t.Revoked[revocationKey(issuer, leaf.SerialNumber)] {
-			return nil, nil, invalidError{leaf, errors.New("it is revoked")}
+			return nil, nil, invalidError{cert: leaf, cause: errors.New("it is revoked")}
 		}
 	}
 

@@ -12,10 +12,12 @@ import (
 // this process's settings, and the one in the cluster's own list of nodes (the roster). They are tried in turn, and the
 // one that last worked is kept. A node thus stays reachable as long as either address is correct.
 type Book struct {
+	// The book's state belongs to runBook, which receives from these channels.
 	lookups chan addressLookup
 	failed  chan Route
 	worked  chan Route
-	stop    context.CancelFunc
+
+	stop context.CancelFunc
 }
 
 // Route is one way to reach a node.
@@ -45,7 +47,7 @@ func CloseBook(book Book) { book.stop() }
 // RouteTo returns the route to try next for a node, given its entry in the roster.
 func RouteTo(book Book, slot shard.Slot) Route {
 	reply := make(chan Route, 1)
-	book.lookups <- addressLookup{slot, reply}
+	book.lookups <- addressLookup{slot: slot, reply: reply}
 
 	return <-reply
 }
@@ -56,6 +58,8 @@ func RouteFailed(book Book, route Route) { book.failed <- route }
 // RouteWorked reports a successful handshake on a route. Text queries have none, and rely on this to find the node.
 func RouteWorked(book Book, route Route) { book.worked <- route }
 
+// runBook serves a book until ctx ends. It prefers a node's configured address, and switches to the one in the roster
+// once that has failed, and back again.
 func runBook(ctx context.Context, book Book, configured []host.Member, lookup host.Lookup) {
 	resolvers := map[string]host.Names{} // by address
 	for _, m := range configured {
@@ -75,7 +79,7 @@ func runBook(ctx context.Context, book Book, configured []host.Member, lookup ho
 		case route := <-book.worked:
 			i := slices.IndexFunc(configured, func(m host.Member) bool { return m.Name == route.Name })
 			if i >= 0 && configured[i].Address != route.Address {
-				lastFailed[route.Name] = configured[i].Address
+				lastFailed[route.Name] = configured[i].Address // so that lookups stay with the roster's address
 			} else {
 				delete(lastFailed, route.Name)
 			}
@@ -83,7 +87,8 @@ func runBook(ctx context.Context, book Book, configured []host.Member, lookup ho
 		case request := <-book.lookups:
 			name, address := request.slot.Name, request.slot.Address
 			i := slices.IndexFunc(configured, func(m host.Member) bool { return m.Name == name })
-			if i >= 0 && (address == "" || lastFailed[name] == "" || lastFailed[name] == address) {
+			prefersConfigured := lastFailed[name] == "" || lastFailed[name] == address
+			if i >= 0 && (address == "" || prefersConfigured) {
 				address = configured[i].Address
 			}
 

@@ -47,7 +47,8 @@ func RequestFrame(s int, c *shard.Change) *wire.Message {
 	return m
 }
 
-// SetOutcome puts the result of a reply into an outcome frame.
+// SetOutcome puts the result of a reply into an outcome frame. A result that names a field has no user, and the frame
+// has the field's name in place of the user's.
 func SetOutcome(m *wire.Message, reply *shard.Reply) {
 	m.Result = reply.Result
 	m.Record = wire.Record(reply.Record)

@@ -24,7 +24,9 @@ type Conn struct {
 	Theirs shard.Greeting  // the node's greeting, including its cluster's Founders
 	Known  wire.StoreStart // the last start of this process's store that the dialed node knows of; zero if none
 
-	Reached, Resumed uint64 // as in the welcome
+	// A store that is behind the checkpoint that its cluster knows of it is an old copy.
+	Reached uint64 // the latest checkpoint of this process's store that the cluster knows
+	Resumed uint64 // 1 + the checkpoint of the node's store when it started; 0 until it takes part
 
 	Offset int64 // lower bound, in ns, on how far the node's boot-time clock is ahead of this machine's
 	Err    error
@@ -62,6 +64,7 @@ func Dial(names host.Names, timeout time.Duration, greeting func() shard.Greetin
 		conn, err = handshake(raw, timeout, mine, nodeName)
 	}
 
+	// Tell names how the address fared. If another cluster has responded, the address is no longer the node's.
 	told := err
 	mismatch, _ := errors.AsType[MisfitError](err)
 	if mismatch.In == shard.OtherCluster || mismatch.In == shard.OtherIncarnation {
@@ -158,6 +161,7 @@ func handshake(raw net.Conn, timeout time.Duration, mine shard.Greeting, nodeNam
 		return Conn{}, MisfitError{In: mismatches[response.Code], Text: response.Text, Refused: true}
 	}
 
+	// The node read its clock before this process does, so the true offset is at least this.
 	offset := response.Clock - host.Clock()
 	theirs := Hear(&response)
 	if mismatch, text := shard.Fits(mine, theirs, nodeName); mismatch != "" {
