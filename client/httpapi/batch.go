@@ -83,9 +83,10 @@ func CreatedValue(created string) string {
 // gateway is too old for it, or the cluster has not activated its protocol. Nothing was written then.
 func LacksReplace(result LineResult) bool {
 	isOp := func(e api.FieldError) bool { return e.Field == "op" }
+	rejectsOp := result.Status == http.StatusUnprocessableEntity && slices.ContainsFunc(result.Problem.Errors, isOp)
+	rejectsCreated := result.Status == http.StatusBadRequest // an old gateway does not know that member
 
-	return result.Status == http.StatusBadRequest || // an old gateway does not know the member "created"
-		result.Status == http.StatusUnprocessableEntity && slices.ContainsFunc(result.Problem.Errors, isOp)
+	return rejectsOp || rejectsCreated
 }
 
 // replaceProbe is a replace that never writes, because no user both exists and does not exist.
@@ -101,8 +102,11 @@ func CanReplace(c Client, id string) (bool, error) {
 		results, err := decodeResults(got, err, 1)
 		if err == nil {
 			result := results[0]
-			if result.Status == http.StatusPreconditionFailed || LacksReplace(result) {
-				return !LacksReplace(result), nil
+			switch {
+			case result.Status == http.StatusPreconditionFailed: // the cluster has evaluated the probe
+				return true, nil
+			case LacksReplace(result):
+				return false, nil
 			}
 			err = failure{status: result.Status, error: fmt.Errorf("HTTP %d: %s", result.Status, result.Problem.Detail)}
 		}

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 	"math/rand/v2"
 	"net"
@@ -39,18 +38,21 @@ type Hooks struct {
 type Client struct {
 	gateway            // that of the current attempt
 	gateways []gateway // in order of preference
-	meta     bool      // users come with their meta
-	private  bool      // see WithPrivate
-	patient  bool      // retry even if no gateway accepts a connection, which otherwise suggests a wrong URL
 	ctx      context.Context
 
-	warn       func(string)                 // see WithWarnings; may be nil
-	noteSource func(string, api.ScanReason) // see WithSources; may be nil
+	// What the With functions and Failover set.
+	meta        bool                         // users come with their meta
+	private     bool                         // users come with their private attributes
+	warn        func(string)                 // gets the warning about a query; may be nil
+	noteSource  func(string, api.ScanReason) // is told what has served a query; may be nil
+	lateTimeout time.Duration                // how long an attempt stays open, if that exceeds the gateway's timeout
 
-	lateTimeout time.Duration // see WithLateTimeout
+	// retriesUnreachable means to retry even if no gateway accepts a connection, which otherwise suggests a wrong URL.
+	retriesUnreachable bool
 
+	// All copies of a client share these.
 	stamp *atomic.Pointer[stamp]
-	slots chan struct{} // see retrySlots
+	slots chan struct{} // has an element for each of the retrySlots that is taken
 }
 
 // gateway is the way to one gateway.
@@ -81,7 +83,7 @@ func WithLateTimeout(c Client, timeout time.Duration) Client {
 // in a random order, so that many clients spread over all gateways.
 func Failover(clients []Client) Client {
 	c := join(clients)
-	c.patient = true
+	c.retriesUnreachable = true
 	rand.Shuffle(len(c.gateways), reflect.Swapper(c.gateways))
 
 	return c
@@ -115,32 +117,6 @@ func NewWithHooks(flags Flags, timeout time.Duration, hooks Hooks) (Client, erro
 	return newClient(flags, timeout, newTemplate(timeout), hooks)
 }
 
-// pingAfter is how long a connection may be idle before it is probed, so that one that has silently died is closed.
-const pingAfter = 5 * time.Second
-
-// maxIdleConns is how many connections a client keeps, so that concurrent requests need not dial again.
-const maxIdleConns = 1024
-
-// newDialer returns a dialer that times out before its request, which is then known not to have been sent.
-func newDialer(timeout time.Duration) *net.Dialer {
-	return &net.Dialer{Timeout: cmp.Or(timeout/2, 30*time.Second),
-		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: pingAfter, Interval: time.Second, Count: 5}}
-}
-
-// newTemplate returns the settings of a client's connections. It does not copy the default transport of net/http,
-// which an application may have replaced.
-func newTemplate(timeout time.Duration) *http.Transport {
-	return &http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         newDialer(timeout).DialContext,
-		HTTP2:               &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: max(timeout, pingAfter)},
-		ForceAttemptHTTP2:   true,
-		MaxIdleConnsPerHost: maxIdleConns,
-		IdleConnTimeout:     90 * time.Second,
-		TLSHandshakeTimeout: 10 * time.Second,
-	}
-}
-
 // bareAddress matches a host with an optional port and path. It matches neither a port alone nor a mistyped scheme.
 var bareAddress = regexp.MustCompile(`^(\[[^/]+\]|\d*[A-Za-z._-][\w.-]*)(:\d+)?(/|$)`)
 
@@ -157,21 +133,32 @@ func WithScheme(address, caFile string) string {
 // nextURL matches a comma between two URLs. Any other comma is part of a URL.
 var nextURL = regexp.MustCompile(`(?i)\s*,\s*(https?://)`)
 
+// isGatewayURL reports whether a URL can be that of a gateway. It rejects two likely mistakes: a list of hosts without
+// their schemes, and the URL of a route.
+func isGatewayURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	isOneHost := u.Hostname() != "" && !strings.Contains(u.Host, ",")
+	isRoute := strings.Contains(u.Path+"/", usersPath+"/")
+
+	return isHTTP && isOneHost && !isRoute
+}
+
 // newClient returns a client whose connections have the settings of template.
 func newClient(flags Flags, timeout time.Duration, template *http.Transport, hooks Hooks) (Client, error) {
 	c := Client{ctx: context.Background(), stamp: new(atomic.Pointer[stamp]), slots: make(chan struct{}, retrySlots)}
 	c.stamp.Store(&stamp{})
 
-	for address := range strings.SplitSeq(nextURL.ReplaceAllString(flags.Gateway, "\n$1"), "\n") {
+	oneURLPerLine := nextURL.ReplaceAllString(flags.Gateway, "\n$1")
+	for address := range strings.SplitSeq(oneURLPerLine, "\n") {
 		base := WithScheme(address, flags.CA)
 		target, err := url.Parse(base)
-		isHTTP := err == nil && (target.Scheme == "http" || target.Scheme == "https") && target.Hostname() != ""
-		if !isHTTP || strings.Contains(target.Host, ",") || strings.Contains(target.Path+"/", "/api/user/") {
+		if err != nil || !isGatewayURL(target) {
 			return Client{}, flagErrorf("--gateway (or TANDEM_GATEWAY) %q: expected http://host:port or "+
 				"https://host:port, such as %s", address, localGateway)
 		}
 
-		t := &transport{flags, hooks, target, template, new(atomic.Pointer[credentials]), false}
+		t := &transport{flags: flags, hooks: hooks, gateway: target, template: template,
+			latest: new(atomic.Pointer[credentials])}
 		c.gateways = append(c.gateways, gateway{http: &http.Client{Transport: t}, transport: t,
 			base: strings.TrimSuffix(base, "/"), timeout: timeout, health: new(health)})
 	}
@@ -185,7 +172,8 @@ func newClient(flags Flags, timeout time.Duration, template *http.Transport, hoo
 		return Client{}, err
 	}
 	for _, g := range c.gateways {
-		g.transport.latest.Store(&credentials{token, trust{trusted.pem, trusted.pool.Clone()}})
+		own := trust{pem: trusted.pem, pool: trusted.pool.Clone()} // so that abandon affects only one gateway
+		g.transport.latest.Store(&credentials{token: token, trust: own})
 	}
 	c.gateway = c.gateways[0]
 
@@ -204,7 +192,7 @@ func NewBulk(flags Flags, timeout time.Duration) (Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		return progressConn{conn, timeout}, nil
+		return progressConn{Conn: conn, timeout: timeout}, nil
 	}
 
 	c, err := newClient(flags, 0, template, Hooks{})
@@ -213,20 +201,4 @@ func NewBulk(flags Flags, timeout time.Duration) (Client, error) {
 	}
 
 	return c, err
-}
-
-// progressConn extends both its read and its write deadline on every Read or Write.
-type progressConn struct {
-	net.Conn
-	timeout time.Duration
-}
-
-func (c progressConn) Read(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(c.timeout)) // if this fails, so does the read
-	return c.Conn.Read(p)
-}
-
-func (c progressConn) Write(p []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(c.timeout))
-	return c.Conn.Write(p)
 }

@@ -46,27 +46,17 @@ func DropConstraint(c Client, field string) (api.IndexChange, error) {
 // that is api.ConstraintVerified, api.ConstraintConflicts or api.ConstraintOff.
 //
 // revision is that of the change. It passes each state to report, unless that is nil. It gives up when the client's
-// context ends, or after patience without progress: with ErrNoProgress, or with the error of the last request.
-func AwaitConstraint(c Client, field string, revision uint64, patience time.Duration,
+// context ends, or after maxStall without progress: with ErrNoProgress, or with the error of the last request.
+func AwaitConstraint(c Client, field string, revision uint64, maxStall time.Duration,
 	report func(api.ConstraintStatus)) (api.ConstraintStatus, error) {
 	var status api.ConstraintStatus
 
-	for changed := time.Now(); ; {
+	for progressed := time.Now(); ; {
 		all, err := decodeIndexes(send(c, request{method: http.MethodGet, path: indexesPath}))
-		if err == nil && all.UniqueRevision >= revision {
-			next := api.ConstraintStatus{Field: field, State: api.ConstraintOff}
-			for _, s := range all.Unique {
-				// A constraint with other options refuses writes until its drop has ended.
-				if s.State == api.ConstraintDropping && shard.FieldOf(s.Field) == shard.FieldOf(field) {
-					next = s
-					break
-				}
-				if s.Field == field {
-					next = s
-				}
-			}
+		if err == nil && all.UniqueRevision >= revision { // an earlier revision does not show the change yet
+			next := findConstraint(all.Unique, field)
 			if next.Done != status.Done || next.State != status.State {
-				changed = time.Now()
+				progressed = time.Now()
 			}
 			status = next
 			if report != nil {
@@ -74,14 +64,14 @@ func AwaitConstraint(c Client, field string, revision uint64, patience time.Dura
 			}
 		}
 
-		isIdle := time.Since(changed) > patience
+		isStalled := time.Since(progressed) > maxStall
 		switch {
 		case status.State == api.ConstraintVerified, status.State == api.ConstraintConflicts,
 			status.State == api.ConstraintOff:
 			return status, nil
-		case IsDenied(err), err != nil && isIdle:
+		case IsDenied(err), err != nil && isStalled:
 			return status, err
-		case isIdle:
+		case isStalled:
 			return status, stallError(field, status, all.Unreachable)
 		}
 
@@ -91,6 +81,22 @@ func AwaitConstraint(c Client, field string, revision uint64, patience time.Dura
 		case <-time.After(constraintPoll):
 		}
 	}
+}
+
+// findConstraint returns the status to wait for, given a field with its options. A drop on the same field comes first,
+// whatever its options, because that constraint refuses writes until its drop has ended.
+func findConstraint(all []api.ConstraintStatus, field string) api.ConstraintStatus {
+	found := api.ConstraintStatus{Field: field, State: api.ConstraintOff}
+	for _, s := range all {
+		if s.State == api.ConstraintDropping && shard.FieldOf(s.Field) == shard.FieldOf(field) {
+			return s
+		}
+		if s.Field == field {
+			found = s
+		}
+	}
+
+	return found
 }
 
 // stallError returns an ErrNoProgress with all known causes.

@@ -1,22 +1,12 @@
 package httpapi
 
 import (
-	"cmp"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"net/url"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"tandem/gateway/api"
 )
@@ -47,18 +37,6 @@ var (
 // uncertainWrite is the warning about a failed write whose outcome is unknown. A gateway uses the same words.
 const uncertainWrite = "the write may have been applied"
 
-// detailsOfCodes recognize the problems of earlier gateways, which have no code.
-var detailsOfCodes = map[string]*regexp.Regexp{
-	api.CodeUncertain:     regexp.MustCompile(`may (have been|still)`),
-	api.CodeIndexBuilding: regexp.MustCompile(`index is still being built`),
-	api.CodeNoIndex:       regexp.MustCompile(`needs an index`),
-}
-
-// hasCode reports whether a problem has one of the codes in detailsOfCodes.
-func hasCode(p Problem, code string) bool {
-	return p.Code == code || p.Code == "" && detailsOfCodes[code].MatchString(p.Detail)
-}
-
 // temporaryStatuses are the HTTP statuses after which the same request may succeed a moment later.
 var temporaryStatuses = []int{http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusBadGateway,
 	http.StatusServiceUnavailable, http.StatusGatewayTimeout, http.StatusPreconditionRequired}
@@ -86,7 +64,7 @@ type flagError struct {
 	args   []any
 }
 
-func flagErrorf(format string, args ...any) error { return &flagError{format, args} }
+func flagErrorf(format string, args ...any) error { return &flagError{format: format, args: args} }
 
 func (e flagError) Error() string { return fmt.Errorf(e.format, e.args...).Error() }
 
@@ -102,26 +80,6 @@ func RenameFlags(text string, err error, names *strings.Replacer) string {
 	return text
 }
 
-// Problem is a gateway's explanation of why it rejected a request, or a line of a batch.
-type Problem struct {
-	Detail string
-	Errors []api.FieldError
-	Code   string // tells the causes of one status apart
-	Field  string // the field that Code refers to
-
-	Position int // the character, from 1, at which the parameter filter is invalid
-}
-
-// problemText returns a problem's detail and its invalid fields.
-func problemText(p Problem) string {
-	text := p.Detail
-	for _, field := range p.Errors {
-		text += "; " + field.Field + ": " + field.Detail
-	}
-
-	return text
-}
-
 // failure is why a request failed.
 type failure struct {
 	error
@@ -131,9 +89,11 @@ type failure struct {
 	unconnected bool // dialing or the TLS handshake failed
 	byGateway   bool // the response has the form of a gateway's, and so is probably not from a proxy
 	noRoute     bool // a 404 about the URL
-	retryAfter  time.Duration
-	problem     Problem
-	stamp       string // from the response
+
+	// From the response, if there was one.
+	retryAfter time.Duration
+	problem    Problem
+	stamp      string
 }
 
 func (f failure) Unwrap() error { return f.error }
@@ -205,7 +165,7 @@ func isOverload(f failure) bool { return f.problem.Code == api.CodeOverloaded }
 func MayBeApplied(err error) bool {
 	failed, _ := errors.AsType[failure](err)
 	switch {
-	case errors.Is(err, ErrUncertain):
+	case errors.Is(err, ErrUncertain): // an earlier attempt is in doubt, however the last one failed
 		return true
 	case failed.unsent, failed.status == http.StatusTooManyRequests, failed.problem.Code == api.CodeStaleStamp:
 		return false
@@ -227,64 +187,6 @@ func IsDenied(err error) bool {
 // MayBeTooSlow reports whether a smaller request might succeed where a request failed with err, for example after a
 // timeout or a connection that broke halfway.
 func MayBeTooSlow(err error) bool {
-	return err != nil && !errors.Is(err, ErrPermanent) && !errors.Is(err, ErrBusy) && !errors.Is(err, ErrUnreachable)
-}
-
-// sendFailure describes a request to host that got no response, and names the flag that may correct it.
-func sendFailure(host string, err error) failure {
-	if wrapper, hasURL := errors.AsType[*url.Error](err); hasURL {
-		err = wrapper.Err // the URL can be very long, with a resume token or many ids
-	}
-	if network, ok := errors.AsType[*net.OpError](err); ok && (network.Op == "dial" || network.Op == "proxyconnect") {
-		return failure{error: flagErrorf("%w at %s (--gateway): %w", ErrUnreachable, host, network), unconnected: true}
-	}
-
-	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
-	notTLS = notTLS || errors.Is(err, http.ErrSchemeMismatch)
-
-	advice := ""
-	switch {
-	case unknownCA:
-		advice = "; give the gateway's CA certificate with --ca"
-	case notTLS:
-		advice = "; if this port serves plain HTTP, use http:// in --gateway"
-	}
-
-	return failure{error: flagErrorf("no response from %s (--gateway): %w"+advice, host, err),
-		permanent: unknownCA || untrusted || notTLS, unconnected: unknownCA || untrusted || notTLS}
-}
-
-// refusal describes a response with an error status.
-func refusal(response *http.Response) failure {
-	var problem Problem
-	body, _ := io.ReadAll(io.LimitReader(response.Body, MaxResponseBytes))   // the status is enough
-	_ = json.Unmarshal(body, &problem, json.MatchCaseInsensitiveNames(true)) // a proxy may send no JSON
-
-	text := cmp.Or(problemText(problem), "the server returned "+response.Status)
-
-	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // 0 if the header is absent or a date
-	f := failure{status: response.StatusCode, retryAfter: time.Duration(seconds) * time.Second, problem: problem,
-		byGateway: problem.Detail != "" || response.Header.Get(api.ShardsHeader) != "", error: errors.New(text),
-		stamp: response.Header.Get(api.StampHeader)}
-
-	isAboutUser := problem.Code == api.CodeUserNotFound || problem.Code == "" && strings.HasPrefix(text, "user ")
-
-	switch {
-	case f.status == http.StatusGone && len(body) == 0: // a proxy's own response would be a page
-		f.byGateway = true
-	case f.status == http.StatusUnauthorized || f.status == http.StatusForbidden:
-		if problem.Detail != "" {
-			text = response.Status + ": " + text
-		}
-		f.error = flagErrorf("a token with a sufficient role is required (--token-file or TANDEM_TOKEN): %s", text)
-	case f.status == http.StatusNotFound && !isAboutUser:
-		target := *response.Request.URL
-		target.RawQuery = ""
-		f = failure{permanent: true, error: flagErrorf("no gateway at %s (--gateway): %s", target.Redacted(), text)}
-		f.noRoute = true
-	}
-
-	return f
+	hasOtherCause := errors.Is(err, ErrPermanent) || errors.Is(err, ErrBusy) || errors.Is(err, ErrUnreachable)
+	return err != nil && !hasOtherCause
 }

@@ -86,19 +86,18 @@ func (b Batch) StateOf(shard int) ShardState {
 
 // connection is one response of the feed.
 type connection struct {
-	in          *bufio.Reader
+	in          *bufio.Reader // nil if the connection is not open
 	shards      int
 	incarnation string
 	close       func()
 
 	begun    bool     // a line has been read
-	private  []string // see Batch.Private
+	private  []string // the keys of the private attributes
 	included bool     // the users have those attributes
 }
 
-// connect requests the feed. The client's timeout does not apply, and only the time spent waiting for the gateway
-// counts toward q.Stall.
-func connect(ctx context.Context, c Client, q FeedQuery) (connection, error) {
+// feedURL returns the path and query of a request for the feed.
+func feedURL(c Client, q FeedQuery) string {
 	query := url.Values{}
 	for name, value := range map[string]string{"since": q.Since, "partition": q.Partition, "on_gap": q.OnGap} {
 		if value != "" {
@@ -112,11 +111,18 @@ func connect(ctx context.Context, c Client, q FeedQuery) (connection, error) {
 		query.Set("include", "private")
 	}
 
+	return api.FeedPath + "?" + query.Encode()
+}
+
+// connect requests the feed. The client's timeout does not apply, and only the time spent waiting for the gateway
+// counts toward q.Stall.
+func connect(ctx context.Context, c Client, q FeedQuery) (connection, error) {
 	ctx, err := withToken(ctx, c.gateway)
 	if err != nil {
 		return connection{}, err
 	}
 
+	// The request ends if the gateway falls behind another, or sends nothing for too long.
 	ctx, cancel := context.WithCancelCause(ctx)
 	if len(c.gateways) > 1 {
 		startWatch(ctx, cancel, c, quietStream)
@@ -125,13 +131,13 @@ func connect(ctx context.Context, c Client, q FeedQuery) (connection, error) {
 	watchdog := time.AfterFunc(stall, func() { cancel(fmt.Errorf("%w: nothing received for %v", ErrStalled, stall)) })
 	defer watchdog.Stop()
 
-	path := api.FeedPath + "?" + query.Encode()
-	response, err := open(ctx, c, request{method: http.MethodGet, path: path, endless: true})
+	response, err := open(ctx, c, request{method: http.MethodGet, path: feedURL(c, q), endless: true})
 	if err != nil {
 		cancel(nil)
 		return connection{}, err
 	}
 
+	// The headers must show a feed, and that of the right cluster.
 	conn := connection{incarnation: response.Header.Get(api.IncarnationHeader), close: func() {
 		cancel(nil)
 		response.Body.Close()
@@ -148,7 +154,8 @@ func connect(ctx context.Context, c Client, q FeedQuery) (connection, error) {
 		return connection{}, failure{status: http.StatusGone, byGateway: true,
 			error: fmt.Errorf("the gateway serves the cluster %s", conn.incarnation)}
 	}
-	conn.in = bufio.NewReaderSize(watchedReader{ctx, c.gateway, response.Body, watchdog, stall}, api.MaxFeedLineBytes)
+	body := watchedReader{ctx: ctx, from: c.gateway, body: response.Body, watchdog: watchdog, limit: stall}
+	conn.in = bufio.NewReaderSize(body, api.MaxFeedLineBytes)
 
 	return conn, nil
 }
@@ -169,6 +176,7 @@ func readBatch(conn *connection, expected int) (Batch, error) {
 		line, err := api.DecodeFeedLine(raw)
 		isFirst := !conn.begun
 		conn.begun = true
+		isKnownShard := line.Shard >= 0 && line.Shard < conn.shards
 
 		switch {
 		case err != nil:
@@ -181,14 +189,15 @@ func readBatch(conn *connection, expected int) (Batch, error) {
 		case line.Op == api.OpError:
 			return Batch{}, failure{error: errors.New(line.Problem.Detail), status: line.Problem.Status, byGateway: true,
 				problem: Problem{Detail: line.Problem.Detail, Code: line.Problem.Code}}
-		case line.Shard < 0 || line.Shard >= conn.shards, line.Op == api.OpCheckpoint && line.Token == "":
+		case !isKnownShard, line.Op == api.OpCheckpoint && line.Token == "":
 			return Batch{}, fmt.Errorf("malformed line in the feed: %.80q", raw)
 		case line.Op == api.OpCheckpoint:
-			batch.Checkpoint, batch.Private = Line{line, bytes.Clone(raw)}, conn.private
+			batch.Checkpoint = Line{FeedLine: line, Raw: bytes.Clone(raw)}
+			batch.Private = conn.private
 			return batch, nil
 		}
 
-		batch.Lines = append(batch.Lines, Line{line, bytes.Clone(raw)})
+		batch.Lines = append(batch.Lines, Line{FeedLine: line, Raw: bytes.Clone(raw)})
 		size += len(raw)
 	}
 

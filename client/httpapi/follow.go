@@ -34,7 +34,7 @@ type FeedQuery struct {
 	Cluster   string // if not "", a feed of a cluster with another id (Batch.Incarnation) ends with ErrGap
 
 	Stall    time.Duration // how long the gateway may send nothing; 0 means 5 s
-	Patience time.Duration // how long to reconnect without progress; 0 means forever
+	Patience time.Duration // the reconnect timeout: how long to keep reconnecting without progress; 0 means forever
 
 	// Proven says that these settings have worked before, so a failure of the first connection is judged like any
 	// later.
@@ -64,10 +64,12 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 		wantsPrivate := c.private
 		c.private = false
 
-		var tried []*health   // since the last pause
+		var tried []*health   // the gateways that have failed since the last pause
 		var movedAt time.Time // when the connection was made, or last had news from a node
+		lastLines := 0        // the size of the last batch, as an estimate of the next
 
-		for expected := 0; ctx.Err() == nil; {
+		for ctx.Err() == nil {
+			// Read a batch, on a new connection if none is open.
 			var batch Batch
 			var err error
 			isFirst := conn.in == nil
@@ -76,9 +78,10 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 				conn, err = connect(ctx, c, f.query)
 			}
 			if err == nil {
-				batch, err = readBatch(&conn, expected)
+				batch, err = readBatch(&conn, lastLines)
 			}
 
+			// Read it again if it lacks private attributes that are wanted, or if those have changed within it.
 			switch lacksPrivate := wantsPrivate && len(batch.Private) > 0 && !conn.included; {
 			case lacksPrivate && c.private:
 				err = failure{permanent: true, error: errors.New("include=private does not reach the gateway")}
@@ -88,31 +91,37 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 				continue
 			}
 
+			// Leave a gateway that has sent only heartbeats for long, because another may reach the nodes.
 			if isFirst || !isHeartbeat(batch, f.query.Since) {
 				movedAt = time.Now()
 			} else if len(c.gateways) > 1 && time.Since(movedAt) > quietOutage {
 				err = errCutOff
 			}
 
+			// Deliver the batch.
 			if err == nil {
 				acquit(c.gateway)
-				batch.First, expected = isFirst, len(batch.Lines)
+				lastLines = len(batch.Lines)
+				batch.First = isFirst
 				batch.Notice = advance(&f, batch, time.Now())
-				if !yield(batch, nil) || batch.Checkpoint.CaughtUp && !q.Follow {
+				isLast := batch.Checkpoint.CaughtUp && !q.Follow
+				if !yield(batch, nil) || isLast {
 					return
 				}
 				continue
 			}
 
+			// The connection has failed. End the feed, or report the failure and go on to the next gateway.
 			hangUp(&conn)
 			if ctx.Err() != nil {
 				break
 			}
 			tried = append(tried, c.health)
-			if s := severityOf(err); s != healthy {
-				blame(c.gateway, s)
+			verdict := severityOf(err)
+			if verdict != healthy {
+				blame(c.gateway, verdict)
 			}
-			f.mayBeLocal = severityOf(err) != healthy && len(tried) < len(c.gateways)
+			f.mayBeLocal = verdict != healthy && len(tried) < len(c.gateways)
 			if final := judge(&f, err, time.Now()); final != nil {
 				yield(Batch{}, final)
 				return
@@ -123,16 +132,21 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 
 			if len(tried) >= len(c.gateways) {
 				tried = nil
-				select {
-				case <-time.After(f.pause):
-				case <-ctx.Done():
-				}
-				f.pause = min(2*f.pause, maxPause)
+				backOff(ctx, &f)
 			}
 		}
 
 		yield(Batch{}, context.Cause(ctx))
 	}
+}
+
+// backOff pauses until the next round of the gateways, or until ctx ends. It doubles the next pause.
+func backOff(ctx context.Context, f *follower) {
+	select {
+	case <-time.After(f.pause):
+	case <-ctx.Done():
+	}
+	f.pause = min(2*f.pause, maxPause)
 }
 
 var errCutOff = failure{error: errors.New("the gateway reaches none of the feed's shards"),
@@ -154,10 +168,10 @@ func hangUp(conn *connection) {
 
 // follower is what Follow remembers across connections. A time is zero unless its trouble lasts.
 type follower struct {
-	query      FeedQuery // Since is the last batch's token
-	connected  bool      // a batch has arrived
-	mayBeLocal bool      // a gateway that has not been tried yet may not have the last failure
-	pause      time.Duration
+	query      FeedQuery     // Since is the last batch's token
+	connected  bool          // a batch has arrived
+	mayBeLocal bool          // a gateway that has not been tried yet may not have the last failure
+	pause      time.Duration // the next pause between two rounds of the gateways
 
 	failingSince     time.Time // the first failure since the last progress
 	rejectedSince    time.Time // the first of the gateway's consecutive rejections
@@ -176,9 +190,11 @@ func advance(f *follower, batch Batch, now time.Time) string {
 	staysConnected := f.query.Follow && (moved || !batch.First)
 	nearsEnd := moved && len(at.Unavailable) == 0
 	if at.CaughtUp || staysConnected || nearsEnd {
-		f.failingSince, f.pause = time.Time{}, minPause
+		f.failingSince = time.Time{}
+		f.pause = minPause
 	}
-	f.query.Since, f.connected = at.Token, true
+	f.query.Since = at.Token
+	f.connected = true
 	f.rejectedSince = time.Time{}
 
 	if len(at.Unavailable) > 0 {
@@ -204,21 +220,28 @@ func judge(f *follower, err error, now time.Time) error {
 	isPermanent := errors.Is(err, ErrPermanent)
 	isRejection := isPermanent && failed.byGateway
 
-	f.failingSince, f.rejectedSince = cmp.Or(f.failingSince, now), cmp.Or(f.rejectedSince, now)
-	if !isRejection {
+	f.failingSince = cmp.Or(f.failingSince, now)
+	if isRejection {
+		f.rejectedSince = cmp.Or(f.rejectedSince, now)
+	} else {
 		f.rejectedSince = time.Time{}
 	}
 
-	switch q := f.query; {
+	q := f.query
+	isBadRequest := isRejection && failed.status == http.StatusBadRequest
+	hasNeverWorked := !f.connected && !q.Proven
+
+	// The cases above q.Persist end even a feed that persists.
+	switch {
 	case errors.Is(err, ErrGap):
 		return err
-	case isRejection && !f.connected && failed.status == http.StatusBadRequest && q.Since != "":
+	case isBadRequest && !f.connected && q.Since != "": // the token in Since is invalid
 		return err
 	case q.Patience > 0 && now.Sub(f.failingSince) > q.Patience:
 		return fmt.Errorf("giving up after %v: %w", q.Patience, err)
 	case q.Persist:
 		return nil
-	case isPermanent && !f.connected && !q.Proven && !f.mayBeLocal:
+	case isPermanent && hasNeverWorked && !f.mayBeLocal: // the settings are wrong
 		return err
 	case isRejection && now.Sub(f.rejectedSince) > rejectionGrace:
 		return fmt.Errorf("giving up after %v: %w", rejectionGrace, err)

@@ -51,17 +51,19 @@ const (
 
 // fault is a gateway's latest failure.
 type fault struct {
-	severity    severity // healthy once a probe has succeeded
-	at, probeAt time.Time
-	rest        time.Duration
+	severity severity // healthy once a probe has succeeded
+	at       time.Time
+	probeAt  time.Time     // when to probe the gateway next
+	rest     time.Duration // the interval between probes
 }
 
 // blame records a failure of a gateway.
 func blame(g gateway, s severity) {
-	now, rest := time.Now(), minRest
+	now := time.Now()
+	rest := minRest
 	if last := g.health.fault.Load(); last != nil {
 		rest = last.rest
-		if last.severity == healthy {
+		if last.severity == healthy { // it has passed a probe, and yet failed again
 			rest = min(2*rest, maxRest)
 		}
 	}
@@ -88,10 +90,10 @@ func isHeardSince(g gateway, t time.Time) bool {
 }
 
 // choose returns the first healthy gateway that has not been tried, or else the one with the mildest and oldest fault.
-// It has those that it passes over probed, so that the client returns to them.
+// It starts the probes that are due for the gateways that it passes over, so that the client returns to them.
 func choose(gateways []gateway, tried []*health) gateway {
 	best := gateways[0]
-	var least *fault
+	var mildest *fault // that of best
 	for _, g := range gateways {
 		if slices.Contains(tried, g.health) {
 			continue
@@ -108,12 +110,21 @@ func choose(gateways []gateway, tried []*health) gateway {
 				go readmit(g, &probed)
 			}
 		}
-		if least == nil || f.severity < least.severity || (f.severity == least.severity && f.at.Before(least.at)) {
-			best, least = g, f
+		if mildest == nil || isMilder(f, mildest) {
+			best, mildest = g, f
 		}
 	}
 
 	return best
+}
+
+// isMilder reports whether a fault is less severe than another, or as severe and older.
+func isMilder(a, b *fault) bool {
+	if a.severity != b.severity {
+		return a.severity < b.severity
+	}
+
+	return a.at.Before(b.at)
 }
 
 // readmit clears a gateway's fault if the gateway is ready.
@@ -148,6 +159,7 @@ func probe(g gateway, path string) int {
 func watch(ctx context.Context, cancel context.CancelCauseFunc, c Client, quiet time.Duration) {
 	for ctx.Err() == nil {
 		if !isHeardSince(c.gateway, time.Now().Add(-quiet)) {
+			// Run a race, or join the one that another request is running.
 			r := &race{done: make(chan struct{})}
 			if c.health.race.CompareAndSwap(nil, r) {
 				r.err = raceProbes(c)
@@ -185,6 +197,7 @@ func raceProbes(c Client) error {
 		}()
 	}
 
+	// After the first response, the current gateway gets twice that time again, and at least probeLead.
 	for range c.gateways {
 		if <-alive {
 			time.Sleep(max(probeLead, 2*time.Since(began)))

@@ -23,10 +23,11 @@ func WithPrivate(c Client) Client {
 func PrivateKeys(c Client) ([]string, error) {
 	keys, err := decodeKeys(send(c, request{method: http.MethodGet, path: api.PrivatePath}))
 
-	// A gateway of an earlier release lacks the route, and refuses unknown ones to a token that may read users. It serves
-	// only while nothing is private. A count tells it from a wrong URL or token.
+	// A gateway of an earlier release lacks the route, and responds with 404 or, to a token that may only read users,
+	// with 403. Such a gateway serves only while nothing is private. But a wrong URL or token gets the same responses,
+	// so see whether a count gets them too.
 	if lacksRoute(err) || StatusOf(err) == http.StatusForbidden {
-		_, err = send(c, request{method: http.MethodGet, path: usersPath + "/count", once: true})
+		_, err = send(c, countOnce())
 		if !IsDenied(err) && !lacksRoute(err) {
 			return nil, nil
 		}

@@ -1,34 +1,15 @@
 package httpapi
 
 import (
-	"bytes"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
 	"sync/atomic"
-	"unicode"
 
 	"tandem/gateway/api"
-	"tandem/internal/textfile"
-	"tandem/shard/feed"
 )
-
-// credentials are what a client has read from --token, --token-file and --ca.
-type credentials struct {
-	token string
-	trust trust
-}
-
-// trust is a pool of connections that accepts the certificates of some CAs.
-type trust struct {
-	pem  []byte // nil for the system's CAs
-	pool *http.Transport
-}
 
 // transport sends each request with the token and the CAs that their files have at that moment, so that both can be
 // rotated under a running command. The token goes to the gateway only, never to the target of a redirect elsewhere.
@@ -36,23 +17,25 @@ type transport struct {
 	flags    Flags
 	hooks    Hooks
 	gateway  *url.URL
-	template *http.Transport
-	latest   *atomic.Pointer[credentials]
-	bulk     bool // see NewBulk
+	template *http.Transport              // the settings of each new pool
+	latest   *atomic.Pointer[credentials] // the last valid content of the files
+	bulk     bool                         // its requests yield to those of other clients
 }
 
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	now := reload(t)
+
+	// Use the token of the call, if it has one. Otherwise this attempt fixes it for the later ones.
 	if fixed, ok := r.Context().Value(callTokenKey{}).(*atomic.Pointer[callToken]); ok {
 		if last := fixed.Load(); last.token == "" || last.file != t.flags.TokenFile {
-			fixed.CompareAndSwap(last, &callToken{t.flags.TokenFile, now.token})
+			fixed.CompareAndSwap(last, &callToken{file: t.flags.TokenFile, token: now.token})
 		} else {
 			now.token = last.token
 		}
 	}
 
-	isSafe := r.URL.Scheme == t.gateway.Scheme || r.URL.Scheme == "https"
-	if now.token != "" && isSafe && r.URL.Host == t.gateway.Host {
+	isDowngraded := r.URL.Scheme != t.gateway.Scheme && r.URL.Scheme != "https"
+	if now.token != "" && !isDowngraded && r.URL.Host == t.gateway.Host {
 		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+now.token)
 	}
@@ -73,7 +56,9 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 // would even use the same one again. Requests in progress continue.
 func abandon(t *transport, pool *http.Transport) {
 	if before := t.latest.Load(); before.trust.pool == pool {
-		t.latest.CompareAndSwap(before, &credentials{before.token, trust{before.trust.pem, pool.Clone()}})
+		after := *before
+		after.trust.pool = pool.Clone()
+		t.latest.CompareAndSwap(before, &after)
 	}
 	pool.CloseIdleConnections()
 }
@@ -105,106 +90,12 @@ func reload(t transport) credentials {
 	return now
 }
 
-// isRegular reports whether a file can be read more than once. A pipe, as from the shell's <(command), cannot.
-func isRegular(path string) bool {
-	if path == "" {
-		return false
-	}
-	info, err := os.Stat(path)
-
-	return err == nil && info.Mode().IsRegular()
+// callToken is the token of one call. It must not change between attempts, because a gateway keeps the
+// idempotency keys of different callers apart.
+type callToken struct {
+	file  string // the Flags.TokenFile that it is from
+	token string // "" until the first attempt has read that file
 }
-
-// piped is the result of reading a pipe.
-type piped struct {
-	text []byte
-	err  error
-}
-
-// ReadPipes returns flags from which several clients can be made, even if TokenFile or CA is a pipe, which can be read
-// only once. It leaves any error for those clients to report.
-func ReadPipes(flags Flags) Flags {
-	flags.pipedToken, flags.pipedCA = readPipe(flags.TokenFile), readPipe(flags.CA)
-
-	return flags
-}
-
-func readPipe(path string) *piped {
-	if path == "" || isRegular(path) {
-		return nil
-	}
-	text, err := textfile.Read(path)
-
-	return &piped{text, err}
-}
-
-// readFile reads a file, unless it is a pipe that has been read before.
-func readFile(path string, before *piped) ([]byte, error) {
-	if before != nil {
-		return before.text, before.err
-	}
-
-	return textfile.Read(path)
-}
-
-// readToken returns the token, or "" if there is none. Its errors never quote the token.
-func readToken(flags Flags) (string, error) {
-	token := strings.TrimSpace(flags.Token)
-	source, path := "--token (or TANDEM_TOKEN)", ""
-
-	if flags.TokenFile != "" {
-		text, err := readFile(flags.TokenFile, flags.pipedToken)
-		if err != nil {
-			return "", flagErrorf("--token-file: %w", err)
-		}
-		if token == "" {
-			token = strings.TrimSpace(string(text))
-			source, path = "--token-file ", flags.TokenFile
-		}
-	}
-
-	if strings.ContainsFunc(token, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
-		return "", flagErrorf(source+"%s: expected only the token, found several lines or a control character", path)
-	}
-
-	// Catch a resume token of the feed that was given as the API token. A gateway without authentication would ignore
-	// it, and the feed would start over with a copy of all users.
-	if _, err := feed.DecodeToken(token); err == nil {
-		return "", flagErrorf(source+"%s: expected an API token, found a resume token of the change feed; give that "+
-			"with --since", path)
-	}
-
-	return token, nil
-}
-
-// readTrust returns a pool that trusts the CAs in the file of --ca, or else the system's. If the file has not changed
-// since known was read, it returns known, whose connections stay in use.
-func readTrust(flags Flags, template *http.Transport, known trust) (trust, error) {
-	path := flags.CA
-	if path == "" {
-		return trust{pool: template.Clone()}, nil
-	}
-
-	text, err := readFile(path, flags.pipedCA)
-	if err != nil {
-		return trust{}, flagErrorf("--ca: %w", err)
-	}
-	if known.pool != nil && bytes.Equal(text, known.pem) {
-		return known, nil
-	}
-
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(text) {
-		return trust{}, flagErrorf("--ca: %s contains no PEM certificates", path)
-	}
-	pool := template.Clone()
-	pool.TLSClientConfig = &tls.Config{RootCAs: roots}
-
-	return trust{text, pool}, nil
-}
-
-// callToken is the token of one call. It must not change between attempts, because each caller has its own keys.
-type callToken struct{ file, token string }
 
 type callTokenKey struct{}
 

@@ -16,6 +16,11 @@ import (
 	"tandem/gateway/api"
 )
 
+const (
+	usersPath = "/api/user"
+	countPath = usersPath + "/count"
+)
+
 // Page is a page of users as JSON. Next is the cursor of the next page, or empty on the last. A page of a search
 // can be empty without being the last, and its Total is 0.
 type Page struct {
@@ -131,8 +136,6 @@ func decodePage(got reply, users any) (next string, err error) {
 	return next, nil
 }
 
-const usersPath = "/api/user"
-
 var errNotGateway = flagErrorf("the server is not a gateway (--gateway): its response has an unexpected format")
 
 // TaggedUser is a user with the ETag of that version.
@@ -182,7 +185,7 @@ func DeleteUser(c Client, id, ifMatch string) error {
 
 // CountUsers returns the number of users that a filter selects. A nil filter selects all.
 func CountUsers(c Client, filter url.Values) (uint64, error) {
-	path := strings.TrimSuffix(usersPath+"/count?"+api.EncodeQuery(filter), "?")
+	path := strings.TrimSuffix(countPath+"?"+api.EncodeQuery(filter), "?")
 	answer, err := send(c, request{method: http.MethodGet, path: path, mayScan: api.SearchParametersIn(filter) != nil})
 	if err != nil {
 		return 0, err

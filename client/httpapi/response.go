@@ -1,0 +1,121 @@
+package httpapi
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/go-json-experiment/json"
+
+	"tandem/gateway/api"
+)
+
+// This file turns an error response, or the lack of any response, into a failure.
+
+// Problem is a gateway's explanation of why it rejected a request, or a line of a batch.
+type Problem struct {
+	Detail string
+	Errors []api.FieldError
+	Code   string // tells the causes of one status apart
+	Field  string // the field that Code refers to
+
+	Position int // the character, from 1, at which the parameter filter is invalid
+}
+
+// problemText returns a problem's detail and its invalid fields.
+func problemText(p Problem) string {
+	text := p.Detail
+	for _, field := range p.Errors {
+		text += "; " + field.Field + ": " + field.Detail
+	}
+
+	return text
+}
+
+// detailsOfCodes recognize the problems of earlier gateways, which have no code.
+var detailsOfCodes = map[string]*regexp.Regexp{
+	api.CodeUncertain:     regexp.MustCompile(`may (have been|still)`),
+	api.CodeIndexBuilding: regexp.MustCompile(`index is still being built`),
+	api.CodeNoIndex:       regexp.MustCompile(`needs an index`),
+}
+
+// hasCode reports whether a problem has one of the codes in detailsOfCodes.
+func hasCode(p Problem, code string) bool {
+	return p.Code == code || (p.Code == "" && detailsOfCodes[code].MatchString(p.Detail))
+}
+
+// sendFailure describes a request to host that got no response, and names the flag that may correct it.
+func sendFailure(host string, err error) failure {
+	if wrapper, hasURL := errors.AsType[*url.Error](err); hasURL {
+		err = wrapper.Err // the URL can be very long, with a resume token or many ids
+	}
+	if network, ok := errors.AsType[*net.OpError](err); ok && (network.Op == "dial" || network.Op == "proxyconnect") {
+		return failure{error: flagErrorf("%w at %s (--gateway): %w", ErrUnreachable, host, network), unconnected: true}
+	}
+
+	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
+	notTLS = notTLS || errors.Is(err, http.ErrSchemeMismatch)
+
+	isTLSFailure := unknownCA || untrusted || notTLS
+
+	advice := ""
+	switch {
+	case unknownCA:
+		advice = "; give the gateway's CA certificate with --ca"
+	case notTLS:
+		advice = "; if this port serves plain HTTP, use http:// in --gateway"
+	}
+
+	return failure{error: flagErrorf("no response from %s (--gateway): %w"+advice, host, err),
+		permanent: isTLSFailure, unconnected: isTLSFailure}
+}
+
+// refusal describes a response with an error status.
+func refusal(response *http.Response) failure {
+	var problem Problem
+	body, _ := io.ReadAll(io.LimitReader(response.Body, MaxResponseBytes))   // the status is enough
+	_ = json.Unmarshal(body, &problem, json.MatchCaseInsensitiveNames(true)) // a proxy may send no JSON
+
+	text := cmp.Or(problemText(problem), "the server returned "+response.Status)
+
+	seconds, _ := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16) // 0 if the header is absent or a date
+	f := failure{
+		error:      errors.New(text),
+		status:     response.StatusCode,
+		byGateway:  problem.Detail != "" || response.Header.Get(api.ShardsHeader) != "",
+		retryAfter: time.Duration(seconds) * time.Second,
+		problem:    problem,
+		stamp:      response.Header.Get(api.StampHeader),
+	}
+
+	// A 404 is about a user or about the URL. A gateway of an earlier release sends no code that would tell which.
+	isAboutUser := problem.Code == api.CodeUserNotFound || (problem.Code == "" && strings.HasPrefix(text, "user "))
+
+	switch {
+	case f.status == http.StatusGone && len(body) == 0: // a proxy may drop the body, but its own 410 would have one
+		f.byGateway = true
+	case f.status == http.StatusUnauthorized || f.status == http.StatusForbidden:
+		if problem.Detail != "" {
+			text = response.Status + ": " + text
+		}
+		f.error = flagErrorf("a token with a sufficient role is required (--token-file or TANDEM_TOKEN): %s", text)
+	case f.status == http.StatusNotFound && !isAboutUser:
+		target := *response.Request.URL
+		target.RawQuery = ""
+		f = failure{permanent: true, error: flagErrorf("no gateway at %s (--gateway): %s", target.Redacted(), text)}
+		f.noRoute = true
+	}
+
+	return f
+}
