@@ -29,26 +29,27 @@ type Result struct {
 // cluster has been unavailable for a whole part of the batch, the remaining writes fail without being tried.
 func (c Client) Batch(ctx context.Context, ops ...Op) ([]Result, error) {
 	results := make([]Result, len(ops))
-	var outage error
+	var outage error // once it is set, no further part is sent
 
 	for start := 0; start < len(ops); {
 		part := ops[start : start+partSize(ops[start:])]
-		ofPart := results[start : start+len(part)]
+		partResults := results[start : start+len(part)]
 		start += len(part)
 
+		// An invalid write is a part of its own, and reports its own error even during an outage.
 		switch {
-		case part[0].kind == 0:
-			ofPart[0].Err = invalid("expected an Op from OpCreate, OpUpdate, OpReplace or OpDelete")
+		case part[0].kind == noWrite:
+			partResults[0].Err = invalid("expected an Op from OpCreate, OpUpdate, OpReplace or OpDelete")
 		case part[0].err != nil:
-			ofPart[0].Err = part[0].err
+			partResults[0].Err = part[0].err
 		case outage != nil:
-			failAll(ofPart, outage)
+			failAll(partResults, outage)
 		default:
-			c.transport.writeAll(ctx, part, ofPart)
-			for i := range ofPart {
-				ofPart[i].Err = publicError(ctx, c.life, ofPart[i].Err)
+			c.transport.writeAll(ctx, part, partResults)
+			for i := range partResults {
+				partResults[i].Err = publicError(ctx, c.life, partResults[i].Err)
 			}
-			outage = outageOf(ofPart)
+			outage = outageOf(partResults)
 		}
 	}
 
@@ -71,7 +72,8 @@ func partSize(ops []Op) int {
 	for i := range ops {
 		op := &ops[i]
 		cost += costOf(op)
-		if op.kind == 0 || op.err != nil || users[op.record.ID] || cost > maxPartCost {
+		isInvalid := op.kind == noWrite || op.err != nil
+		if isInvalid || users[op.record.ID] || cost > maxPartCost {
 			return max(i, 1)
 		}
 		users[op.record.ID] = true
@@ -84,8 +86,11 @@ func partSize(ops []Op) int {
 // otherwise nil. A single write does not count, because only its shard may be down, and neither does an uncertain one,
 // which may not have been retried.
 func outageOf(results []Result) error {
+	if len(results) == 1 {
+		return nil
+	}
 	for _, result := range results {
-		if len(results) == 1 || !errors.Is(result.Err, ErrUnavailable) || errors.Is(result.Err, ErrUncertain) {
+		if !errors.Is(result.Err, ErrUnavailable) || errors.Is(result.Err, ErrUncertain) {
 			return nil
 		}
 	}

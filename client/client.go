@@ -56,12 +56,17 @@ type Client struct {
 	close     func()
 }
 
-// The values of the parameter count of transport.query.
-const wantPage, wantCount = false, true
+// queryGoal is what a query asks for.
+type queryGoal int
+
+const (
+	wantPage queryGoal = iota
+	wantCount
+)
 
 // transport carries out requests. Pass its errors through publicError.
 type transport interface {
-	// do runs a write other than a replace, or a get, which is an Op without a kind. It returns op.err if that is set.
+	// do runs a write other than a replace, or a get from opGet. It returns op.err if that is set.
 	do(ctx context.Context, op Op) (User, error)
 
 	// getAll returns the users that exist among up to api.MaxIDs valid ids, in their order.
@@ -70,11 +75,16 @@ type transport interface {
 	// writeAll runs valid writes concurrently, and stores their results. No two of them have the same user.
 	writeAll(ctx context.Context, ops []Op, results []Result)
 
-	// query returns a page or a count of the users that some REST parameters select.
-	query(ctx context.Context, values url.Values, count bool) (Page, int, error)
+	// query returns a page or a count of the users that some REST parameters select. The page of a count has only its
+	// Source.
+	query(ctx context.Context, values url.Values, goal queryGoal) (Page, int, error)
 
+	// feed iterates over the batches of the change feed. An error is the last element.
 	feed(ctx context.Context, q httpapi.FeedQuery) iter.Seq2[httpapi.Batch, error]
+
+	// withPrivate returns a transport with the same connections, whose users include their private attributes.
 	withPrivate() transport
+
 	close()
 }
 

@@ -16,7 +16,8 @@ import (
 // queryPause is the pause before a query is repeated.
 const queryPause = 250 * time.Millisecond
 
-func (t directTransport) query(ctx context.Context, values url.Values, count bool) (Page, int, error) {
+// query does what a gateway does for a list or a count: it parses the parameters, runs the job and checks its result.
+func (t directTransport) query(ctx context.Context, values url.Values, goal queryGoal) (Page, int, error) {
 	include, bad := api.ParseInclude(values)
 	if bad != nil {
 		return Page{}, 0, invalidFields(bad...)
@@ -26,16 +27,20 @@ func (t directTransport) query(ctx context.Context, values url.Values, count boo
 		err.Position = q.Position
 		return Page{}, 0, err
 	}
-	q.Search.Count = count
+	q.Search.Count = goal == wantCount
 
 	r := t.router.Load()
 	caller := router.Caller{Began: host.Clock(), Timeout: router.ListDeadline, Round: router.Budget,
 		ScanTimeout: httpapi.ScanTimeout(ctx)}
-	var job router.Job
+
+	// Run the query. api.CheckArrays may then ask for a probe: another query, which shows whether the filter has missed
+	// the elements of an array. A probe can add a warning to q, but its own result is not returned.
+	var job router.Job // that of q
 	for next := &q; next != nil; {
 		j := router.NewJob(next, caller)
 		j.Cancel = ctx.Done()
 
+		// The router advances the job, and leaves it to its caller to admit each step and to do the reads.
 		var held grant
 		var wave *router.Wave
 		for router.Advance(r, &j) {
@@ -57,7 +62,7 @@ func (t directTransport) query(ctx context.Context, values url.Values, count boo
 		}
 		giveBack(held, wave) // before any pause, which other queries must not wait for
 
-		if next == &q {
+		if isProbe := next != &q; !isProbe {
 			job = j
 		}
 		if j.Err == nil {
@@ -68,37 +73,47 @@ func (t directTransport) query(ctx context.Context, values url.Values, count boo
 	}
 
 	// Only now is the list of private attributes as recent as the users (rule R86).
-	include.TagSuffix, include.Hidden = shard.TagSuffix(r.Views.Load().Cluster), hiddenBy(&t, r)
+	include.TagSuffix = shard.TagSuffix(r.Views.Load().Cluster)
+	include.Hidden = hiddenBy(&t, r)
 	if bad := api.CheckOrder(&q, include.Hidden, "use WithPrivate"); bad != nil {
 		return Page{}, 0, invalidFields(bad...)
 	}
 	if bad := api.CheckPage(&q, job.Result.Users); bad != nil {
 		return Page{}, 0, invalidFields(bad...)
 	}
+
 	router.ExplainScan(r, &job)
-	if job.Err == nil {
-		users := make([]User, len(job.Result.Users))
-		for i := range users {
-			users[i] = userFromRecord(&job.Result.Users[i], include)
-		}
-		source := sourceOf(string(job.Result.Source), job.Result.Scan)
-		return Page{users, job.Result.Next, source}, int(job.Result.Total), nil
-	}
-	if errors.Is(job.Err, router.ErrScanRefused) {
-		return Page{}, 0, Error{Class: ErrScanRefused, Detail: api.RefusedScan(job.Result.Scan)}
-	}
-	if router.IsFinal(job.Err) || errors.Is(job.Err, router.ErrEmptyValue) || errors.Is(job.Err, router.ErrLargeFilter) {
-		return Page{}, 0, invalid("%v", job.Err)
+	if job.Err != nil {
+		return Page{}, 0, jobError(ctx, t.life, &job)
 	}
 
-	return Page{}, 0, Error{Class: failureClass(ctx, t.life), Detail: job.Err.Error()}
+	users := make([]User, len(job.Result.Users))
+	for i := range users {
+		users[i] = userFromRecord(&job.Result.Users[i], include)
+	}
+	source := sourceOf(string(job.Result.Source), job.Result.Scan)
+
+	return Page{Users: users, Next: job.Result.Next, Source: source}, int(job.Result.Total), nil
+}
+
+// jobError returns the Error of a query whose job has failed.
+func jobError(ctx, life context.Context, job *router.Job) error {
+	switch err := job.Err; {
+	case errors.Is(err, router.ErrScanRefused):
+		return Error{Class: ErrScanRefused, Detail: api.RefusedScan(job.Result.Scan)}
+	case router.IsFinal(err), errors.Is(err, router.ErrEmptyValue), errors.Is(err, router.ErrLargeFilter):
+		return Error{Class: ErrInvalid, Detail: err.Error()}
+	}
+
+	return Error{Class: failureClass(ctx, life), Detail: job.Err.Error()}
 }
 
 // queryClaim returns the claim of a job's next step, and how long it may wait. That wait is part of the job's time.
 func queryClaim(l *limits, j *router.Job, q *api.ListQuery) (_ claim, wait time.Duration) {
 	switch {
 	case j.Cost == router.CostRead:
-		return slotClaim(l, len(l.reserved)-1), maxQueueWait
+		forLookups := len(l.reserved) - 1
+		return slotClaim(l, forLookups), maxQueueWait
 	case j.Cost == router.CostScan:
 		return claim{budget: l.scans, cost: 1, idle: l.idleScans}, time.Duration(j.Deadline - host.Clock())
 	case q.Search.Count:

@@ -8,10 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -22,21 +19,14 @@ import (
 )
 
 const (
-	directScheme = "tandem://"
-
-	// The defaults of the nodes.
-	defaultCluster = "tandem"
-	defaultShards  = 24
-	defaultPort    = "7400"
-
 	// The time for one node to describe its cluster. It begins short, because a node that hangs delays every round, and
 	// doubles for nodes that are slow or far away.
 	minAskTimeout = 500 * time.Millisecond
 	maxAskTimeout = 2 * time.Second
 
-	askPause       = 100 * time.Millisecond
-	maxDescription = 1 << 20 // bytes
-	viewsPoll      = 2 * time.Millisecond
+	askPause       = 100 * time.Millisecond // between two rounds of asking
+	maxDescription = 1 << 20                // bytes of a node's responses
+	viewsPoll      = 2 * time.Millisecond   // how often awaitViews looks at the router
 )
 
 // errMisfit marks a URL that does not fit the cluster at its addresses.
@@ -49,79 +39,6 @@ func setupError(ctx context.Context, err error) error {
 	}
 
 	return Error{Class: cmp.Or(ctx.Err(), ErrUnavailable), Detail: err.Error()}
-}
-
-// cluster is what a router must know about a cluster in order to connect. Unknown values are zero.
-type cluster struct {
-	name    string
-	shards  int
-	members []host.Member
-}
-
-// parseCluster parses what follows the scheme of a direct URL: [name=]host[:port],…?cluster=name&shards=n.
-func parseCluster(text string) (c cluster, err error) {
-	nodes, query, _ := strings.Cut(text, "?")
-	values, err := url.ParseQuery(query)
-	if err != nil {
-		return c, invalid("the URL's parameters: %v", err)
-	}
-	for name := range values {
-		if name != "cluster" && name != "shards" {
-			return c, invalid("expected only the parameters cluster and shards in the URL, found %q", name)
-		}
-	}
-
-	c.name = values.Get("cluster")
-	c.shards, err = strconv.Atoi(cmp.Or(values.Get("shards"), "0"))
-	if err != nil || c.shards < 0 {
-		return c, invalid("expected a number of shards in the URL, found %q", values.Get("shards"))
-	}
-
-	for i, node := range strings.Split(strings.TrimSuffix(nodes, "/"), ",") {
-		member, ok := parseMember(strings.TrimPrefix(strings.TrimSpace(node), directScheme), i)
-		if !ok {
-			return c, invalid("expected %shost:port,host:port,… with optional name= before each, found %.80q",
-				directScheme, node)
-		}
-		c.members = append(c.members, member)
-	}
-
-	return c, nil
-}
-
-// parseMember parses the node at position i of a URL.
-func parseMember(text string, i int) (_ host.Member, ok bool) {
-	name, address, isNamed := strings.Cut(text, "=")
-	if !isNamed {
-		name, address = "", text
-	}
-
-	u, err := url.Parse("//" + address)
-	if err != nil || u.Host != address || u.Hostname() == "" {
-		return host.Member{}, false
-	}
-	port := cmp.Or(u.Port(), defaultPort)
-	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {
-		return host.Member{}, false
-	}
-
-	label, _, _ := strings.Cut(u.Hostname(), ".")
-	if _, err := netip.ParseAddr(u.Hostname()); err == nil || label == "localhost" {
-		label = "db-" + strconv.Itoa(i)
-	}
-
-	return host.Member{Name: cmp.Or(name, label), Address: net.JoinHostPort(u.Hostname(), port)}, true
-}
-
-// checkNames rejects a cluster that has a node's name twice. That can happen only if the names are from the URL.
-func checkNames(c cluster) error {
-	for i, member := range c.members {
-		if slices.ContainsFunc(c.members[:i], func(m host.Member) bool { return m.Name == member.Name }) {
-			return fmt.Errorf("%w: it gives two nodes the name %q; write name=host:port", errMisfit, member.Name)
-		}
-	}
-
-	return nil
 }
 
 // description is a node's responses to the text commands STATUS and NODES.
@@ -184,7 +101,7 @@ func describe(ctx context.Context, address string, timeout time.Duration) (d des
 func clusterOf(given cluster, descriptions []description) (cluster, error) {
 	var latest *description
 	var failures []string
-	addresses := map[string]string{}
+	addresses := map[string]string{} // those of the URL, by node name
 	for i := range descriptions {
 		d := &descriptions[i]
 		if d.err != nil {
@@ -192,7 +109,9 @@ func clusterOf(given cluster, descriptions []description) (cluster, error) {
 			continue
 		}
 
-		given.name, given.shards = cmp.Or(given.name, d.status.Cluster), cmp.Or(given.shards, d.status.Shards)
+		// What the URL leaves open, the first description decides. All others must agree.
+		given.name = cmp.Or(given.name, d.status.Cluster)
+		given.shards = cmp.Or(given.shards, d.status.Shards)
 		if d.status.Cluster != given.name || d.status.Shards != given.shards {
 			return cluster{}, fmt.Errorf("%w: expected %q with %d shards, but %s belongs to %q with %d", errMisfit,
 				given.name, given.shards, given.members[i].Address, d.status.Cluster, d.status.Shards)
@@ -222,16 +141,16 @@ func awaitViews(ctx context.Context, r *router.Router) error {
 	for !r.Views.Load().Heard {
 		set := r.Views.Load()
 		var reasons []string
-		rejected := true
+		allRejected := true
 		for i, state := range router.NodeStates(r, set) {
 			if set.Nodes[i].Links != nil {
 				reasons = append(reasons, state.Reason)
-				rejected = rejected && state.Mismatch != ""
+				allRejected = allRejected && state.Mismatch != ""
 			}
 		}
 
 		switch {
-		case rejected:
+		case allRejected:
 			return fmt.Errorf("%w: %s", errMisfit, reasons[0])
 		case ctx.Err() != nil:
 			return errors.New(strings.Join(slices.Compact(reasons), "; "))

@@ -130,9 +130,11 @@ func publicError(ctx, life context.Context, err error) error {
 	e := Error{Class: statusClasses[httpapi.StatusOf(err)], Field: problem.Field, Code: problem.Code,
 		Detail: inOwnTerms(err.Error(), err), Uncertain: errors.Is(err, httpapi.ErrUncertain)}
 	if len(problem.Errors) > 0 {
-		e.Field, e.Position = problem.Errors[0].Field, problem.Position
+		e.Field = problem.Errors[0].Field
+		e.Position = problem.Position
 	}
 
+	// A code comes first, because it is more specific than its status: a 409, for example, has several causes.
 	switch {
 	case problem.Code == api.CodeNotUnique:
 		e.Class = ErrNotUnique
@@ -140,7 +142,7 @@ func publicError(ctx, life context.Context, err error) error {
 		e.Class = ErrScanRefused
 	case e.Class == ErrPreconditionFailed:
 		e.Detail = "the user has changed, or does not exist" // the gateway explains it in terms of HTTP headers
-	case e.Class != nil:
+	case e.Class != nil: // the status has decided
 	case errors.Is(err, httpapi.ErrGap):
 		e.Class = ErrGap
 	case errors.Is(err, httpapi.ErrPermanent):

@@ -42,16 +42,20 @@ func IfExists() Precondition { return Precondition{"*"} }
 
 // Op is one write of a [Client.Batch].
 type Op struct {
-	kind   wire.Op
+	kind   wire.Op // noWrite in a get, and in the zero Op
 	record wire.Record
-	fields uint8 // see wire.Message.Fields
+	fields uint8 // a set of wire.HasName etc.
 
-	ifMatch string // "" for no precondition
-	tags    api.TagList
+	ifMatch string      // "" for no precondition
+	tags    api.TagList // ifMatch, parsed
 
 	err error // why the write is invalid
 }
 
+// noWrite is the kind of an Op that writes nothing.
+const noWrite wire.Op = 0
+
+// opGet returns the Op with which a transport reads a user.
 func opGet(id string) Op {
 	if err := shard.CheckID(id); err != nil {
 		return Op{err: invalidFields(api.FieldError{Field: "id", Detail: err.Error()})}
@@ -75,20 +79,23 @@ func OpCreate(user User) Op {
 func OpUpdate(id string, patch Patch, condition ...Precondition) Op {
 	op := Op{kind: wire.Update, record: wire.Record{ID: id}}
 	if patch.Name != nil {
-		op.record.Name, op.fields = *patch.Name, op.fields|wire.HasName
+		op.record.Name = *patch.Name
+		op.fields |= wire.HasName
 	}
 	if patch.Email != nil {
-		op.record.Email, op.fields = *patch.Email, op.fields|wire.HasEmail
+		op.record.Email = *patch.Email
+		op.fields |= wire.HasEmail
 	}
 	if patch.Group != nil {
-		op.record.Group, op.fields = *patch.Group, op.fields|wire.HasGroup
+		op.record.Group = *patch.Group
+		op.fields |= wire.HasGroup
 	}
 
 	if len(patch.AttributeMap) == 0 {
 		return newOp(op, patch.Attributes, condition)
 	}
 
-	// A nested nil map must not become null either, which would remove its key.
+	// A nested nil map is encoded as {}, because null would remove its key.
 	merge, err := jsonv2.Marshal(patch.AttributeMap, jsonv1.DefaultOptionsV1(), api.SortableTimes(),
 		jsonv2.FormatNilMapAsNull(false), jsontext.AllowInvalidUTF8(false), jsontext.EscapeForHTML(false))
 	switch {
@@ -111,7 +118,8 @@ func OpReplace(user User, condition ...Precondition) Op {
 		return op
 	}
 
-	op.record.Created, op.fields = user.Created.UnixMilli(), wire.HasCreated
+	op.record.Created = user.Created.UnixMilli()
+	op.fields = wire.HasCreated // a replace has no other bits
 	if op.record.Created < 1 || op.record.Created > shard.MaxTime {
 		op.err = invalidFields(api.FieldError{Field: "created", Detail: "expected a time from 1970 to 9999"})
 	}
@@ -130,6 +138,7 @@ func newOp(op Op, rawAttributes []byte, conditions []Precondition) Op {
 	if err := shard.CheckID(op.record.ID); err != nil {
 		bad = append(bad, api.FieldError{Field: "id", Detail: err.Error()})
 	}
+	// Name and email share a size limit. The email is to blame only if the name alone is valid.
 	if err := shard.CheckText(op.record.Name, ""); err != nil {
 		bad = append(bad, api.FieldError{Field: "name", Detail: err.Error()})
 	} else if err := shard.CheckText(op.record.Name, op.record.Email); err != nil {

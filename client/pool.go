@@ -1,67 +1,29 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"time"
 
 	"tandem/gateway/router"
 )
 
-// The budgets of the requests that are large, of which many at once would delay a node's lease renewals, and take much
-// memory. They count size, because slow disks or nodes keep even a low rate of requests in flight for long.
+// Large requests share budgets, because many at once would delay a node's lease renewals, and take much memory. The
+// budgets limit the size of what is in flight, and not a rate, because slow disks or nodes keep even a low rate of
+// requests in flight for long.
 const (
-	largeBytes  = 1 << 10                 // a write above this is large
-	largeBudget = 64 << 10 / bytesPerCost // the cost of one shard's large writes
-	batchBudget = 4 * maxPartCost
+	largeBytes  = 1 << 10                 // a write with more text than this is large
+	largeBudget = 64 << 10 / bytesPerCost // the total cost of one shard's large writes
+	batchBudget = 4 * maxPartCost         // the total cost of the parts of batches
 
-	readBudget   = 4000 // users; once for pages and counts, which need every shard, and once for GetMany
-	minQueryCost = 64   // even a count makes work for every shard
+	// readBudget is a number of users. GetMany has one such budget. Pages and counts, which need every shard, share
+	// another.
+	readBudget   = 4000
+	minQueryCost = 64 // even a count makes work for every shard
 
 	maxScans = 2 // as in a gateway
 
-	idleBulkWaves = 4
+	idleBulkWaves = 4 // how many waves of large requests are kept for reuse
 )
-
-// budget limits the total cost of some requests in flight.
-type budget struct {
-	used chan struct{} // has an element for each unit
-	asks chan ask
-}
-
-// ask requests a cost from a budget. spent gets how much of it was taken, which is less only if ctx has ended.
-type ask struct {
-	ctx   context.Context
-	cost  int
-	spent chan<- int
-}
-
-func newBudget(life context.Context, size int) budget {
-	b := budget{make(chan struct{}, size), make(chan ask)}
-	go runBudget(life, b)
-
-	return b
-}
-
-// runBudget collects the units for one request after another, so that two never keep each other from the rest.
-func runBudget(life context.Context, b budget) {
-	for {
-		select {
-		case a := <-b.asks:
-			spent := 0
-			for spent < a.cost && a.ctx.Err() == nil {
-				select {
-				case b.used <- struct{}{}:
-					spent++
-				case <-a.ctx.Done():
-				}
-			}
-			a.spent <- spent
-		case <-life.Done():
-			return
-		}
-	}
-}
 
 // limits bound a client's requests in flight.
 type limits struct {
@@ -70,23 +32,34 @@ type limits struct {
 	shared   chan struct{}
 	reserved []chan struct{}
 
-	large                         []budget // by shard
-	batches, gets, queries, scans budget
+	large   []budget // for large writes, by shard
+	batches budget
+	gets    budget // for GetMany
+	queries budget // for pages and counts
+	scans   budget
 
-	// There are only as many waves as were ever in use at once, so that those of a client with few callers stay in the
-	// CPU's cache.
+	// The waves that are kept for reuse, by the size of their requests. There are only as many as were ever in use at
+	// once, so that those of a client with few callers stay in the CPU's cache.
 	idle, idleBulk, idleScans chan *router.Wave
 }
 
+// newLimits returns the limits of a client that has the given number of slots in all.
 func newLimits(life context.Context, slots, shards int) *limits {
-	each := slots / 2 / (shards + 1)
-	l := &limits{shared: make(chan struct{}, slots-each*(shards+1)),
-		batches: newBudget(life, batchBudget), scans: newBudget(life, maxScans),
-		gets: newBudget(life, readBudget), queries: newBudget(life, readBudget),
-		idle: make(chan *router.Wave, slots), idleBulk: make(chan *router.Wave, idleBulkWaves),
-		idleScans: make(chan *router.Wave, maxScans)}
-	for range shards + 1 {
-		l.reserved = append(l.reserved, make(chan struct{}, each))
+	reserves := shards + 1 // one for each shard, and one for lookups
+	perReserve := slots / 2 / reserves
+
+	l := &limits{
+		shared:    make(chan struct{}, slots-perReserve*reserves),
+		batches:   newBudget(life, batchBudget),
+		gets:      newBudget(life, readBudget),
+		queries:   newBudget(life, readBudget),
+		scans:     newBudget(life, maxScans),
+		idle:      make(chan *router.Wave, slots),
+		idleBulk:  make(chan *router.Wave, idleBulkWaves),
+		idleScans: make(chan *router.Wave, maxScans),
+	}
+	for range reserves {
+		l.reserved = append(l.reserved, make(chan struct{}, perReserve))
 	}
 	for range shards {
 		l.large = append(l.large, newBudget(life, largeBudget))
@@ -97,10 +70,10 @@ func newLimits(life context.Context, slots, shards int) *limits {
 
 // claim is what a request needs of the limits: a slot, a part of a budget, or both.
 type claim struct {
-	shared, reserved chan struct{}
+	shared, reserved chan struct{} // a slot in either will do; nil if the request needs none
 	budget           budget
-	cost             int
-	idle             chan *router.Wave
+	cost             int               // 0 if the request needs no budget
+	idle             chan *router.Wave // where its wave comes from, and returns to
 }
 
 // slotClaim returns the claim of a small request, given its index in limits.reserved.
@@ -108,7 +81,7 @@ func slotClaim(l *limits, i int) claim {
 	return claim{shared: l.shared, reserved: l.reserved[i], idle: l.idle}
 }
 
-// bulkClaim returns the claim of a request that concerns many users.
+// bulkClaim returns the claim of a request that concerns many users. One that exceeds the budget claims all of it.
 func bulkClaim(l *limits, b budget, cost int) claim {
 	return claim{budget: b, cost: min(cost, cap(b.used)), idle: l.idleBulk}
 }
@@ -117,7 +90,7 @@ func bulkClaim(l *limits, b budget, cost int) claim {
 type grant struct {
 	claim
 	slot  chan struct{} // claim.shared or claim.reserved
-	spent int
+	spent int           // units of claim.budget
 }
 
 // take waits until a claim is met, for at most the given time, and returns an idle wave or nil. The caller must give
@@ -139,6 +112,7 @@ func take(ctx, life context.Context, c claim, wait time.Duration) (grant, *route
 		}
 	}
 
+	// Wait for the budget first, so that a large request does not hold a slot meanwhile.
 	if g.slot == nil {
 		limited, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
@@ -147,7 +121,7 @@ func take(ctx, life context.Context, c claim, wait time.Duration) (grant, *route
 		if c.cost > 0 {
 			spent := make(chan int, 1)
 			select {
-			case c.budget.asks <- ask{limited, c.cost, spent}:
+			case c.budget.asks <- ask{ctx: limited, cost: c.cost, spent: spent}:
 				g.spent = <-spent
 			case <-limited.Done():
 			}
@@ -162,11 +136,9 @@ func take(ctx, life context.Context, c claim, wait time.Duration) (grant, *route
 			}
 		}
 		if limited.Err() != nil {
-			giveBack(grant{claim: claim{budget: c.budget}, slot: g.slot, spent: g.spent}, nil)
-			class := cmp.Or(ctx.Err(), ErrUnavailable)
-			if life.Err() != nil {
-				class = ErrClosed
-			}
+			g.idle = nil // there is no wave to keep
+			giveBack(g, nil)
+			class := failureClass(ctx, life)
 			return grant{}, nil, Error{Class: class, Detail: "not sent: too many requests are in flight"}
 		}
 	}
@@ -195,7 +167,8 @@ func giveBack(g grant, w *router.Wave) {
 
 // drain waits for the requests in flight, by taking everything. Scans are left to fail, because they may take long.
 func drain(l *limits) {
-	for _, slots := range append([]chan struct{}{l.shared, l.batches.used, l.gets.used, l.queries.used}, l.reserved...) {
+	common := []chan struct{}{l.shared, l.batches.used, l.gets.used, l.queries.used}
+	for _, slots := range append(common, l.reserved...) {
 		for range cap(slots) {
 			slots <- struct{}{}
 		}

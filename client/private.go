@@ -16,7 +16,7 @@ func (c Client) PrivateKeys(ctx context.Context) ([]string, error) {
 
 	call, release := untilClosed(ctx, t)
 	defer release()
-	keys, err := httpapi.PrivateKeys(httpapi.WithContext(call, t.any))
+	keys, err := httpapi.PrivateKeys(httpapi.WithContext(call, t.gateways))
 
 	return keys, publicError(ctx, c.life, err)
 }

@@ -17,7 +17,10 @@ const rediscoverEvery = time.Second
 // moved. It then replaces the router, because the nodes may have new names too. It runs until the client is closed.
 func rediscover(t directTransport, given cluster, start func([]host.Member) *router.Router) {
 	defer t.background.Done()
-	var found cluster // used a turn later, so that the router first gets the time to reconnect after a mere outage
+
+	// found is what the previous turn has discovered. It is used only a turn later, so that after a mere outage the
+	// router has time to reconnect.
+	var found cluster
 
 	for host.Sleep(t.life, rediscoverEvery) {
 		current := t.router.Load()
@@ -30,11 +33,12 @@ func rediscover(t directTransport, given cluster, start func([]host.Member) *rou
 		case found.members == nil:
 			found, _ = discover(ctx, given) // the router logs the outage
 		default:
-			spare := start(found.members)
-			if awaitViews(ctx, spare) == nil {
-				spare = t.router.Swap(spare)
+			fresh := start(found.members)
+			if awaitViews(ctx, fresh) == nil {
+				router.Stop(t.router.Swap(fresh))
+			} else {
+				router.Stop(fresh)
 			}
-			router.Stop(spare)
 			found = cluster{}
 		}
 		cancel()

@@ -17,38 +17,48 @@ import (
 	"tandem/wire"
 )
 
-// The timeouts without Options.AttemptTimeout. The first leaves time to try again after a request that hangs. The
-// second outlasts a gateway's deadlines, of which a list's 9 s is the longest.
+// The timeouts that apply unless Options.AttemptTimeout is set.
 const (
+	// defaultAttemptTimeout is when a second attempt begins. It leaves time to succeed after a request that hangs.
 	defaultAttemptTimeout = 2 * time.Second
-	defaultLateTimeout    = 10 * time.Second
+
+	// defaultLateTimeout is when an attempt is given up. It outlasts a gateway's deadlines, of which a list's 9 s is
+	// the longest.
+	defaultLateTimeout = 10 * time.Second
 )
 
 // restTransport sends requests through gateways.
 type restTransport struct {
-	any  httpapi.Client // fails over between the gateways
-	life context.Context
-	log  *slog.Logger
+	gateways httpapi.Client  // fails over between them
+	life     context.Context // ends when the client is closed
+	log      *slog.Logger
 }
 
-// connectREST returns the transport for a list of gateways. One without a scheme has that of the one before it.
-func connectREST(life context.Context, urls string, o Options) (transport, error) {
-	if o.CertDir != "" || o.MaxInFlight != 0 {
-		return nil, invalid("Options.CertDir and Options.MaxInFlight apply only to a URL with %s", directScheme)
-	}
-	if o.AttemptTimeout < 0 {
-		return nil, invalid("Options.AttemptTimeout: expected a positive duration, found %v", o.AttemptTimeout)
+// checkRESTOptions rejects options that are invalid for gateways, or contradict each other.
+func checkRESTOptions(o Options) error {
+	switch {
+	case o.CertDir != "" || o.MaxInFlight != 0:
+		return invalid("Options.CertDir and Options.MaxInFlight apply only to a URL with %s", directScheme)
+	case o.AttemptTimeout < 0:
+		return invalid("Options.AttemptTimeout: expected a positive duration, found %v", o.AttemptTimeout)
+	case o.Transport != nil && o.CAFile != "":
+		return invalid("Options.CAFile does not apply to Options.Transport; give that transport the CAs")
+	case o.TokenSource != nil && (o.Token != "" || o.TokenFile != ""):
+		return invalid("expected either Options.TokenSource, or Options.Token or TokenFile")
 	}
 
-	if o.Transport != nil && o.CAFile != "" {
-		return nil, invalid("Options.CAFile does not apply to Options.Transport; give that transport the CAs")
+	return nil
+}
+
+// connectREST returns the transport for a list of gateways. A gateway without a scheme inherits that of the one before
+// it, as in "https://gw-0:8080,gw-1:8080".
+func connectREST(life context.Context, urls string, o Options) (transport, error) {
+	if err := checkRESTOptions(o); err != nil {
+		return nil, err
 	}
 
 	hooks := httpapi.Hooks{Transport: o.Transport}
 	if o.TokenSource != nil {
-		if o.Token != "" || o.TokenFile != "" {
-			return nil, invalid("expected either Options.TokenSource, or Options.Token or TokenFile")
-		}
 		hooks.Token = o.TokenSource.Token
 	}
 
@@ -74,14 +84,14 @@ func connectREST(life context.Context, urls string, o Options) (transport, error
 
 	all := httpapi.WithLateTimeout(httpapi.Failover(gateways), cmp.Or(o.AttemptTimeout, defaultLateTimeout))
 
-	return restTransport{any: httpapi.WithMeta(all), life: life, log: o.Logger}, nil
+	return restTransport{gateways: httpapi.WithMeta(all), life: life, log: o.Logger}, nil
 }
 
-func (t restTransport) close() { httpapi.Close(t.any) }
+func (t restTransport) close() { httpapi.Close(t.gateways) }
 
 func (t restTransport) withPrivate() transport {
 	whole := t
-	whole.any = httpapi.WithPrivate(t.any)
+	whole.gateways = httpapi.WithPrivate(t.gateways)
 
 	return whole
 }
@@ -107,7 +117,7 @@ func (t restTransport) do(ctx context.Context, op Op) (User, error) {
 
 	call, release := untilClosed(ctx, t)
 	defer release()
-	gateway := httpapi.WithContext(call, t.any)
+	gateway := httpapi.WithContext(call, t.gateways)
 
 	var user httpapi.TaggedUser
 	var err error
@@ -141,21 +151,21 @@ func (t restTransport) writeAll(ctx context.Context, ops []Op, results []Result)
 		writes[i] = httpapi.Write{Line: line, IfMatch: ops[i].ifMatch}
 	}
 
-	httpapi.WriteAll(httpapi.WithContext(call, t.any), writes)
+	httpapi.WriteAll(httpapi.WithContext(call, t.gateways), writes)
 	for i, w := range writes {
 		results[i] = Result{ETag: w.ETag, Err: w.Err}
 	}
 }
 
-func (t restTransport) query(ctx context.Context, values url.Values, count bool) (Page, int, error) {
+func (t restTransport) query(ctx context.Context, values url.Values, goal queryGoal) (Page, int, error) {
 	call, release := untilClosed(ctx, t)
 	defer release()
 
 	var source Source
-	gateway := httpapi.WithSources(httpapi.WithContext(call, t.any), func(kind string, scan api.ScanReason) {
+	gateway := httpapi.WithSources(httpapi.WithContext(call, t.gateways), func(kind string, scan api.ScanReason) {
 		source = sourceOf(kind, scan)
 	})
-	if count {
+	if goal == wantCount {
 		n, err := httpapi.CountUsers(gateway, values)
 		return Page{Source: source}, int(n), err
 	}
@@ -166,7 +176,7 @@ func (t restTransport) query(ctx context.Context, values url.Values, count bool)
 		users[i] = userFromJSON(user, user.Meta)
 	}
 
-	return Page{users, next, source}, 0, err
+	return Page{Users: users, Next: next, Source: source}, 0, err
 }
 
 // feed yields only batches that have a checkpoint, and logs the interruptions between them.
@@ -175,7 +185,7 @@ func (t restTransport) feed(ctx context.Context, q httpapi.FeedQuery) iter.Seq2[
 		call, release := untilClosed(ctx, t)
 		defer release()
 
-		for batch, err := range httpapi.Follow(call, []httpapi.Client{t.any}, q) {
+		for batch, err := range httpapi.Follow(call, []httpapi.Client{t.gateways}, q) {
 			if batch.Notice != "" {
 				t.log.Warn("the change feed was interrupted", "state", inOwnTerms(batch.Notice, batch.Broken))
 			}

@@ -21,7 +21,7 @@ func (c Client) UniqueFields(ctx context.Context) ([]string, error) {
 	call, release := untilClosed(ctx, t)
 	defer release()
 
-	fields, known, err := httpapi.ReadUniqueFields(httpapi.WithContext(call, t.any))
+	fields, known, err := httpapi.ReadUniqueFields(httpapi.WithContext(call, t.gateways))
 	if err == nil && !known {
 		return nil, invalid("the gateway does not list the unique fields; upgrade it")
 	}

@@ -42,7 +42,8 @@ func (c Client) GetMany(ctx context.Context, ids []string) ([]User, error) {
 			return nil, err
 		}
 		if !seen[id] {
-			seen[id], distinct = true, append(distinct, id)
+			seen[id] = true
+			distinct = append(distinct, id)
 		}
 	}
 

@@ -41,7 +41,14 @@ type Cluster struct {
 
 // supervisor is a script that runs a command until its own input closes, and then removes the directory $0. That also
 // happens if the test times out or is killed, when no cleanup function runs.
-const supervisor = `"$@" & trap '' HUP INT TERM; exec >&- 2>&-; read -r _; kill $!; wait; rm -rf "$0"`
+const supervisor = `
+"$@" &
+trap '' HUP INT TERM  # outlive a signal to the test's process group
+exec >&- 2>&-         # so that the output closes if the command exits
+read -r _
+kill $!
+wait
+rm -rf "$0"`
 
 // Start returns an empty cluster whose indexes are ready, or fails the test. When the test ends, the cluster is stopped
 // and its data is deleted. Parallel tests may each start one.
@@ -61,12 +68,14 @@ func Start(t testing.TB, options Options) Cluster {
 	port, err := reservePorts(t)
 	check(err)
 
+	// Run the cluster under the supervisor.
 	dir := t.TempDir()
 	dev := exec.Command("/bin/sh", "-c", supervisor, dir, program, "dev", "-o", "json", "--dir", dir,
 		"--http", address(port), "--port", fmt.Sprint(port+1), "--indexes", cmp.Or(options.Indexes, "email"))
 	inherited := slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "TANDEM_") })
 	var messages strings.Builder
-	dev.Env, dev.Stderr = append(inherited, options.Env...), &messages
+	dev.Env = append(inherited, options.Env...)
+	dev.Stderr = &messages
 
 	input, err := dev.StdinPipe()
 	check(err)
@@ -79,6 +88,7 @@ func Start(t testing.TB, options Options) Cluster {
 	}
 	t.Cleanup(stop)
 
+	// It prints its addresses once it is ready.
 	var ready struct {
 		Gateway string
 		Nodes   []string

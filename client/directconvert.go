@@ -1,0 +1,97 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"math/rand/v2"
+
+	"tandem/gateway/api"
+	"tandem/gateway/router"
+	"tandem/shard"
+	"tandem/shard/attributes"
+	"tandem/wire"
+)
+
+// setOperation fills in the router's operation for a get or a write. private says whether the client sees the
+// private attributes, and so may erase them.
+func setOperation(to *router.Operation, layout shard.Layout, op *Op, private bool) {
+	s, _ := shard.ShardOf(layout, op.record.ID)
+	to.Message = wire.Message{Kind: wire.Write, Shard: uint64(s), Op: op.kind, Fields: op.fields, Record: op.record}
+	to.Conditions = api.Preconditions{IfMatch: op.tags}
+	if op.kind == noWrite {
+		to.Message.Kind = wire.Get
+	}
+	if private {
+		to.Message.Fields |= wire.ErasesPrivate
+	}
+
+	// Choose a random request id. This generator is seeded by the operating system, and needs neither a lock nor a
+	// system call.
+	binary.LittleEndian.PutUint64(to.Message.Request[:8], rand.Uint64())
+	binary.LittleEndian.PutUint64(to.Message.Request[8:], rand.Uint64())
+}
+
+// errorOf returns the error of a get or a write, or nil if it succeeded.
+func errorOf(ctx context.Context, op *Op, outcome *router.Outcome) error {
+	if outcome.Err != nil {
+		e := Error{Class: cmp.Or(ctx.Err(), ErrUnavailable), Detail: outcome.Err.Error(),
+			Uncertain: outcome.UncertainAttempts > 0}
+		if errors.Is(outcome.Err, router.ErrUnsupported) && !e.Uncertain {
+			e.Class = ErrInvalid
+		}
+		return e
+	}
+
+	id := op.record.ID
+	switch outcome.Message.Result {
+	case wire.Found, wire.Created, wire.Updated, wire.Deleted:
+		return nil
+	case wire.Missing:
+		return Error{Class: ErrNotFound, Detail: "user " + id + " not found"}
+	case wire.Exists:
+		return Error{Class: ErrExists, Detail: "user " + id + " already exists"}
+	case wire.Taken:
+		detail, faults := api.NotUnique(router.ReplyOf(outcome))
+		return Error{Class: ErrNotUnique, Field: faults[0].Field, Detail: detail}
+	case wire.NotString:
+		return invalidFields(api.NotAllowed(router.ReplyOf(outcome)))
+	case wire.Mismatch:
+		return Error{Class: ErrPreconditionFailed, Detail: "user " + id + " has changed, or does not exist"}
+	case wire.Oversized:
+		if outcome.Message.Record.Attributes == "" && op.record.Attributes == "" {
+			return invalidFields(api.FieldError{Field: "name", Detail: api.TooLongDetail})
+		}
+		return invalidFields(api.FieldError{Field: "attributes", Detail: attributes.TooLarge})
+	}
+
+	return invalid("a node rejected the write with result %d", outcome.Message.Result)
+}
+
+// userFromRecord converts a node's record to a user, with the fields and attributes that include selects.
+func userFromRecord(r *wire.Record, include api.Include) User {
+	var buffer [api.MaxTagBytes]byte
+	tag := api.EntityTag{Position: shard.Position{Epoch: r.Epoch, LSN: r.LSN}, Suffix: include.TagSuffix}
+
+	user := User{ID: r.ID, Name: r.Name, Email: r.Email, Group: r.Group, ETag: string(api.AppendTag(buffer[:0], tag)),
+		Created: api.TimeOf(r.Created), Updated: api.TimeOf(r.Updated)}
+	kept := attributes.AppendSelected(make([]byte, 0, len(r.Attributes)), "", r.Attributes, include.Paths, include.Hidden)
+	if len(kept) > 0 {
+		user.Attributes = kept
+	}
+	if include.Omit&api.HasID != 0 {
+		user.ID = ""
+	}
+	if include.Omit&wire.HasName != 0 {
+		user.Name = ""
+	}
+	if include.Omit&wire.HasEmail != 0 {
+		user.Email = ""
+	}
+	if include.Omit&wire.HasGroup != 0 {
+		user.Group = 0
+	}
+
+	return user
+}
