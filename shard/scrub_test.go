@@ -61,7 +61,8 @@ func TestTheDigestCoversAttributesAndTimes(t *testing.T) {
 
 // Nodes of different builds compare this checksum (protocol version 4), so it must not change.
 func TestTheDigestIsStable(t *testing.T) {
-	a, b := Record{"a", "Ada", "ada@example.org", -7, 1, 42, "", 0, 0}, Record{ID: "b", Epoch: 2, LSN: 43}
+	a := Record{ID: "a", Name: "Ada", Email: "ada@example.org", Group: -7, Epoch: 1, LSN: 42}
+	b := Record{ID: "b", Epoch: 2, LSN: 43}
 	want := Digest{2, 0x353f515ad3694f10}
 
 	if got := DigestOf([]Record{a, b}); got != want || AddDigests(DigestOf([]Record{b}), DigestOf([]Record{a})) != want {

@@ -7,12 +7,13 @@ import (
 
 // hot returns the most frequent kinds of frame, with a user of typical size.
 func hot() map[string]*Message {
-	r := Record{"0198c0de-7a11-7000-8000-0123456789ab", "Ada Lovelace", "ada.lovelace@example.org", 7, 3, 123456, "",
-		1780000000000, 1790000000000}
+	r := Record{ID: "0198c0de-7a11-7000-8000-0123456789ab", Name: "Ada Lovelace", Email: "ada.lovelace@example.org",
+		Group: 7, Epoch: 3, LSN: 123456, Created: 1780000000000, Updated: 1790000000000}
 	batch := &Message{Kind: Append, Shard: 5, Epoch: 3, LSN: 123441, Applied: 123440}
 	for i := range uint64(16) {
-		batch.Entries = append(batch.Entries, Entry{RequestID{byte(i)}, Updated, r.ID, r.Name, r.Email, r.Group, 3,
-			123441 + i, 1790000000000, Before{}, "", r.Created, r.Updated, ""})
+		batch.Entries = append(batch.Entries, Entry{Request: RequestID{byte(i)}, Result: Updated, ID: r.ID,
+			Name: r.Name, Email: r.Email, Group: r.Group, Epoch: 3, LSN: 123441 + i, Wall: 1790000000000,
+			Created: r.Created, Updated: r.Updated})
 	}
 	return map[string]*Message{
 		"get": {Kind: Get, ID: 70000, Shard: 5, Record: Record{ID: r.ID}},

@@ -31,9 +31,11 @@ func TestPreconditions(t *testing.T) {
 
 // samples returns one message of each kind, with every field of its layout set.
 func samples() []*Message {
-	r := Record{"13AE742", "Ada", "ada@example.org", -7, 1, 42, `{"role":"admin"}`, 1780000000001, 1790000000123}
+	r := Record{ID: "13AE742", Name: "Ada", Email: "ada@example.org", Group: -7, Epoch: 1, LSN: 42,
+		Attributes: `{"role":"admin"}`, Created: 1780000000001, Updated: 1790000000123}
 	created := func(request RequestID, epoch, lsn uint64) Entry {
-		return Entry{request, Created, "a", "n", "e", 4, epoch, lsn, 1790000000123, Before{}, `{"k":1}`, 5, 1790000000123, ""}
+		return Entry{Request: request, Result: Created, ID: "a", Name: "n", Email: "e", Group: 4, Epoch: epoch, LSN: lsn,
+			Wall: 1790000000123, Attributes: `{"k":1}`, Created: 5, Updated: 1790000000123}
 	}
 	replacing := func(e Entry) Entry {
 		e.Replaced = `{"name":["o"]}`
@@ -63,7 +65,8 @@ func samples() []*Message {
 		{Kind: Position, Shard: 1, Epoch: 2, LSN: 3, LastEpoch: 1},
 		{Kind: Append, Shard: 1, Epoch: 2, LSN: 3, Applied: 2,
 			Entries: []Entry{created(RequestID{5}, 2, 3),
-				{RequestID{6}, Deleted, "a", "", "", 0, 2, 4, -1, Before{true, 1 << 31, -4}, "", 0, 0, `{"attributes.k":[1]}`}}},
+				{Request: RequestID{6}, Result: Deleted, ID: "a", Epoch: 2, LSN: 4, Wall: -1,
+					Before: Before{true, 1 << 31, -4}, Replaced: `{"attributes.k":[1]}`}}},
 		{Kind: Stored, Shard: 1, Epoch: 2, LSN: 3},
 		{Kind: Applied, Shard: 1, Epoch: 2, LSN: 3},
 		{Kind: StreamError, Shard: 1, Epoch: 2, Code: Disk, Text: "no space left on device"},
