@@ -42,7 +42,8 @@ func RunAges(node *bus.Node, handles *bus.Replicas, links bus.Links, published *
 	}
 
 	started := host.Clock()
-	counted, saveAt := started, started+minSaveInterval
+	counted := started // the time up to which the ages are counted
+	saveAt := started + minSaveInterval
 
 	for ; ; time.Sleep(agingInterval) {
 		infos := bus.InspectReplicas(handles)
@@ -55,7 +56,8 @@ func RunAges(node *bus.Node, handles *bus.Replicas, links bus.Links, published *
 		}
 
 		now := host.Clock() // after the list, so that nothing counts from before it existed
-		ages, counted = shard.GrowOlder(ages, now-counted, names, logs), now
+		ages = shard.GrowOlder(ages, now-counted, names, logs)
+		counted = now
 		published.Store(new(withoutCopiesOf(ages, unservedShards(node, links, infos))))
 
 		if now >= saveAt && len(names)+len(logs) > 0 {

@@ -63,7 +63,7 @@ func heldShards(copies map[int]localCopy) []int {
 func compareCopies(before, after map[int]localCopy) (arrived, rebuilt bool) {
 	for s, now := range after {
 		switch was := before[s]; {
-		case was.held && !now.held:
+		case was.held && !now.held: // dropped, which changes the family too, but brings no data
 		case now.held != was.held || now.family != was.family:
 			arrived = true
 		case now.stamp != was.stamp:
@@ -105,7 +105,8 @@ func awaitCurrent(handles *bus.Replicas) error {
 			r := &info.State
 			why := replica.NotServing(r, info.Now)
 			served := why == "" || replica.NotServing(r, began) == "" // leases may all arrive expired (rule R107)
-			current[r.Shard] = current[r.Shard] || served || r.Damage.Reason != "" || !holdsData(r)
+			skipped := r.Damage.Reason != "" || !holdsData(r)
+			current[r.Shard] = current[r.Shard] || served || skipped
 			if current[r.Shard] {
 				continue
 			}

@@ -21,8 +21,8 @@ type eventLog struct {
 	first  uint64 // LSN of the oldest retained event, or of the next write if there is none; 0 before the first trim
 	oldest int64  // that event's time, in ms since 1970; 0 if there is none
 	bytes  uint64 // size of the retained events in table files
-	trims  int
-	dueAt  int64 // time of the next trim, in ns on the node's clock
+	trims  int    // since the last flush; see trimsPerFlush
+	dueAt  int64  // time of the next trim, in ns on the node's clock
 }
 
 // expireEvents trims the expired events at the front of a replica's event log, and updates log.
@@ -61,8 +61,10 @@ func capEvents(log *eventLog, info bus.ReplicaInfo, maxBytes uint64) error {
 	}
 
 	s := info.State.Shard
-	retained := info.State.Log.Applied + 1 - min(log.first, info.State.Log.Applied+1)
+	end := info.State.Log.Applied + 1
+	retained := end - min(log.first, end)
 
+	// Find the smallest number of events whose removal is enough.
 	var err error
 	excess := sort.Search(int(retained), func(i int) bool {
 		sizes, sizeErr := store.EventSpaceOf(info.DB, s, log.first+uint64(i))

@@ -14,5 +14,10 @@ func reclaim(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (time.Durati
 		return 0, err
 	}
 
-	return compactIfDue(node, r, info, found, index.Derive(&info.Indexes.Built, node.Layout, found.sampled, nil))
+	plan, err := planCompaction(node, r, info, found, index.Derive(&info.Indexes.Built, node.Layout, found.sampled, nil))
+	if !plan.due {
+		return 0, err
+	}
+
+	return compact(node, r, info, found.garbage, plan)
 }

@@ -37,10 +37,14 @@ type purgeProgress struct {
 // It runs as a goroutine. A failure on one replica does not stop the others from being purged.
 func purge(node *bus.Node, handles *bus.Replicas, wiring *Wiring, began time.Time, requested bool,
 	progress chan<- purgeProgress) {
-	var errs []error
-	var behind error
+	// Each pass does all of the work, so only the results of the last one count.
+	var (
+		errs             []error
+		behind           error // why a replica may still have users that the cluster has deleted
+		arrived, rebuilt bool  // a replica moved to this node, or received a snapshot, during the pass
+	)
 
-	for pass := 1; ; pass++ {
+	for range maxPasses {
 		progress <- purgeProgress{step: "waiting for the replicas that are moving to this node"}
 		awaitLearners(handles)
 
@@ -81,20 +85,6 @@ func purge(node *bus.Node, handles *bus.Replicas, wiring *Wiring, began time.Tim
 			behind = awaitCurrent(handles)
 		}
 		after := localCopies(handles, wiring.DB)
-		arrived, rebuilt := compareCopies(before, after)
-		if arrived && pass < maxPasses {
-			continue
-		}
-
-		switch {
-		case behind != nil:
-		case arrived:
-			behind = errors.New("replicas kept arriving during the purge; repeat it when the nodes have stopped changing")
-		case rebuilt:
-			behind = errors.New("a replica was rebuilt from its peer during the purge, which can bring deleted users " +
-				"back; repeat the purge")
-		}
-
 		for _, s := range shards {
 			// Ignore the failure if the replica was dropped meanwhile, because its files are gone.
 			if failed[s] != nil && after[s].held {
@@ -102,13 +92,34 @@ func purge(node *bus.Node, handles *bus.Replicas, wiring *Wiring, began time.Tim
 			}
 		}
 
-		break
+		if arrived, rebuilt = compareCopies(before, after); !arrived {
+			break
+		}
 	}
 
-	if requested { // otherwise they expire in time; see shard.AsideFor
-		_, _, err := store.PruneAsideCopies(node.Config.Data, shard.Ages{}, 0, 0)
+	switch {
+	case behind != nil: // it names the shards, so it is the most useful reason
+	case arrived:
+		behind = errors.New("replicas kept arriving during the purge; repeat it when the nodes have stopped changing")
+	case rebuilt:
+		behind = errors.New("a replica was rebuilt from its peer during the purge, which can bring deleted users " +
+			"back; repeat the purge")
+	}
+
+	// A scheduled purge lets the copies that were set aside expire (shard.AsideFor). A requested one ends their time now.
+	if requested {
+		const keepFor, shortfall = 0, 0
+		_, _, err := store.PruneAsideCopies(node.Config.Data, shard.Ages{}, keepFor, shortfall)
 		errs = append(errs, err)
 	}
+
+	progress <- finishPurge(node, wiring.DB, began, errors.Join(behind, errors.Join(errs...)))
+}
+
+// finishPurge makes the removal of files durable, and returns the purge's last report. failure is what has gone wrong
+// so far. The purge is recorded as done only if nothing has.
+func finishPurge(node *bus.Node, db store.DB, began time.Time, failure error) purgeProgress {
+	errs := []error{failure}
 	for _, dir := range store.StoreDirs(node.Config.Data) { // otherwise a power loss could bring removed files back
 		errs = append(errs, durable.SyncDir(dir))
 	}
@@ -116,13 +127,13 @@ func purge(node *bus.Node, handles *bus.Replicas, wiring *Wiring, began time.Tim
 	dirs, dirsErr := store.ForeignDirs(node.Config.Data)
 	files, filesErr := wal.UnexpectedFiles(node.Config.Data)
 
-	err := errors.Join(behind, errors.Join(errs...), dirsErr, filesErr)
+	err := errors.Join(append(errs, dirsErr, filesErr)...)
 	if err == nil {
 		record := store.PurgeRecord{Since: began, Purged: true}
-		err = store.PutLocal(wiring.DB, store.PurgeKey, store.EncodePurge(record))
+		err = store.PutLocal(db, store.PurgeKey, store.EncodePurge(record))
 	}
 
-	progress <- purgeProgress{ended: true, err: err, others: append(dirs, files...)}
+	return purgeProgress{ended: true, err: err, others: append(dirs, files...)}
 }
 
 // sweepShard deletes the stale reservations of a replica. When it succeeds, the replica has stored those deletes.
@@ -157,6 +168,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 		return fmt.Errorf("cannot compact a corrupt replica: %s", reason)
 	}
 
+	// A snapshot brings recent writes along to recognize retries. They may be of deleted users, but must expire first.
 	stamp, err := store.SnapshotTime(db, s)
 	if err == nil && stamp != 0 {
 		for bus.InRequestWindow(stamp, host.Clock()) {

@@ -1,7 +1,6 @@
 package purge
 
 import (
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -22,20 +21,22 @@ const (
 
 // reclaimState is what RunReclaim remembers about one replica.
 type reclaimState struct {
-	family      uint32 // the column family to which the other fields apply
+	family  uint32 // the column family to which the other fields apply
+	retryAt int64  // earliest time of the next attempt after a failure, in ns on the node's clock
+	events  eventLog
+	pace    pace
+
+	// The estimate of the replica's garbage.
 	decision    space.Reclaiming
 	overwriting space.Overwriting
-	bias        uint64 // see space.ReclaimAtRest
-	// stamp is the arrival time (store.SnapshotTime) of the last snapshot that settleRefill has cleaned up after.
-	stamp int64
+	bias        uint64 // bytes that a sample took for garbage, but that the last compaction did not free
+
 	// refilled means that a compaction is needed, because the files still hold a cleared index or suffix, or data that a
-	// snapshot has replaced.
+	// snapshot has replaced. A change in one of the three fields below it reveals that.
 	refilled bool
+	stamp    int64  // arrival time (store.SnapshotTime) of the last snapshot that settleRefill has cleaned up after
 	clears   uint64 // index.State.Clears at the last check
 	named    uint64 // shard.Suffix.Named at the last check
-	events   eventLog
-	pace     pace
-	retryAt  int64 // earliest time of the next attempt after a failure, in ns on the node's clock
 }
 
 // RunReclaim is the loop that compacts replicas whose deleted or overwritten users cost too much space or scan time
@@ -47,7 +48,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas, ages bus.Latest[shard.Age
 	eventLogs *atomic.Pointer[[]bus.EventLog]) {
 	replicas := make([]reclaimState, node.Layout.Shards)
 	started := host.Clock()
-	pausedUntil := started
+	pausedUntil := started // until then, no replica ends its load period; see pauseAfter
 
 	for {
 		// A ticker is unsuitable here. After a long compaction it would fire twice in quick succession, and the second
@@ -62,21 +63,12 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas, ages bus.Latest[shard.Age
 			s := info.State.Shard
 			r := &replicas[s]
 
-			// While earlier replicas were compacted, this one may have left, been replaced or become corrupt.
-			present := true
-			if host.Clock()-info.Now > int64(maxReportAge) {
-				info, present = bus.InspectReplica(handles, s)
-			}
-			if !present || !isReclaimed(&info.State) || r.family != store.FamilyID(info.DB, s) {
+			info, ok := refresh(handles, info)
+			if !ok || !mayCompact(r, &info) {
 				continue
 			}
 
-			// Skip a corrupt replica, because compacting a corrupt file would make RocksDB reject all writes. Also skip
-			// a replica that is being wiped or rebuilt, because its data is about to be replaced.
-			if info.State.Damage.Reason != "" || replica.ReceivesSnapshot(&info.State) || info.State.Log.Wiping > 0 {
-				continue
-			}
-
+			// Trim the expired events. This has its own schedule, so a failed compaction does not delay it.
 			if node.Retention.For > 0 && hasEventLog(&info.State) && host.Clock() >= r.events.dueAt {
 				r.events.dueAt = host.Clock() + space.TrimInterval(node.Retention)
 
@@ -93,27 +85,33 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas, ages bus.Latest[shard.Age
 				continue
 			}
 
-			// After a snapshot, enforce the event log's size limit only once a compaction has removed the replaced
-			// data. Until then, the replaced events would count towards the limit.
+			// Enforce the event log's size limit. After a snapshot, that must wait until a compaction has removed the
+			// replaced events, which would count towards the limit.
 			settled, err := settleRefill(r, info, started)
 			if err == nil && settled && !r.refilled {
 				err = capEvents(&r.events, info, share)
 			}
-			if err == nil && info.Now-r.pace.at >= space.LoadPeriod && info.Now >= pausedUntil {
+
+			// Fit RocksDB's own compactions to the load.
+			periodIsOver := info.Now-r.pace.at >= space.LoadPeriod && info.Now >= pausedUntil
+			if err == nil && periodIsOver {
 				r.pace, err = nextPace(r.pace, info)
-				if r.pace.flushes < space.UsualFlushes {
-					pausedUntil = max(pausedUntil, info.Now-int64(reclaimInterval)) // small shards share one check
-					pausedUntil += space.CatchUpPause(compactedBytes(info, firstRetained(node.Retention, &r.events)))
-				}
+				pausedUntil = pauseAfter(pausedUntil, node.Retention, r, info)
 			}
+
+			// Compact the replica if it has enough garbage.
 			var found findings
 			if err == nil && settled {
 				found, err = inspectGarbage(node, r, info)
 			}
+			var plan compaction
 			if err == nil && settled {
-				records := index.Derive(&info.Indexes.Built, node.Layout, found.sampled, nil)
+				indexRecords := index.Derive(&info.Indexes.Built, node.Layout, found.sampled, nil)
+				plan, err = planCompaction(node, r, info, found, indexRecords)
+			}
+			if plan.due {
 				var took time.Duration
-				took, err = compactIfDue(node, r, info, found, records)
+				took, err = compact(node, r, info, found.garbage, plan)
 				time.Sleep(took / 2)
 			}
 
@@ -126,6 +124,29 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas, ages bus.Latest[shard.Age
 
 		publishEventLogs(eventLogs, replicas)
 	}
+}
+
+// refresh inspects a replica again if its report is old. While earlier replicas were compacted, this one may have left,
+// been replaced or become corrupt. It returns false if the replica has left.
+func refresh(handles *bus.Replicas, info bus.ReplicaInfo) (bus.ReplicaInfo, bool) {
+	if host.Clock()-info.Now <= int64(maxReportAge) {
+		return info, true
+	}
+
+	return bus.InspectReplica(handles, info.State.Shard)
+}
+
+// mayCompact reports whether a replica is still the one that r describes, and is fit to be trimmed and compacted.
+func mayCompact(r *reclaimState, info *bus.ReplicaInfo) bool {
+	state := &info.State
+	if !isReclaimed(state) || r.family != store.FamilyID(info.DB, state.Shard) {
+		return false
+	}
+
+	isCorrupt := state.Damage.Reason != "" // compacting a corrupt file would make RocksDB reject all writes
+	isBeingReplaced := replica.ReceivesSnapshot(state) || state.Log.Wiping > 0
+
+	return !isCorrupt && !isBeingReplaced
 }
 
 // reportCorruption has a replica rebuilt if an error named one of its files. On a backup, the next read might
@@ -193,137 +214,9 @@ func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled
 
 	// Always compact after a snapshot that arrived since start-up. The range deletion that removed the old data may
 	// still be in a memtable, where the tombstone counts do not include it.
-	r.refilled = r.refilled || erased || started < stamp && stamp <= now
+	arrivedSinceStart := started < stamp && stamp <= now
+	r.refilled = r.refilled || erased || arrivedSinceStart
 	r.stamp = stamp
 
 	return true, nil
-}
-
-// findings is what a check has found of a replica's deleted or overwritten data.
-type findings struct {
-	garbage space.Garbage
-	action  space.ReclaimAction
-
-	// For space.SampleShard.
-	sample  space.Sample
-	sampled []shard.Record
-}
-
-// inspectGarbage estimates a replica's garbage, and samples its users if the counts are inconclusive.
-func inspectGarbage(node *bus.Node, r *reclaimState, info bus.ReplicaInfo) (found findings, err error) {
-	db := info.DB
-	s := info.State.Shard
-
-	var suffix shard.Suffix
-	if k := info.State.Keeping; k != nil {
-		suffix = k.Suffix
-	}
-
-	// Always compact after an index or a suffix was cleared. Its range deletion may still be in a memtable, where the
-	// tombstone counts do not include it.
-	r.refilled = r.refilled || r.clears != info.Indexes.Clears || r.named != 0 && r.named != suffix.Named
-	r.clears, r.named = info.Indexes.Clears, suffix.Named
-
-	indexes := index.InUse(info.Indexes.Progress)
-	garbage, err := store.GarbageOf(db, s, info.Users*uint64(1+indexes)+info.Reserved)
-	if err != nil {
-		return found, err
-	}
-
-	superseded := space.Superseded(info.State.Log.Applied, info.Users+info.Reserved)
-	r.overwriting, garbage.Overwrites = space.SettledOverwrites(r.overwriting, superseded, garbage.Bytes, host.Clock())
-
-	if node.Retention.For > 0 {
-		events, err := store.EventSpaceOf(db, s, firstRetained(node.Retention, &r.events))
-		if err != nil {
-			return found, err
-		}
-		garbage = space.WithoutEvents(garbage, events)
-	}
-	garbage = space.WithoutSuffix(garbage, suffix.End-suffix.Base, uint64(suffix.Bytes))
-	garbage.Refilled = garbage.Refilled || r.refilled
-
-	found.garbage = garbage
-	r.decision, found.action = space.NextReclaim(r.decision, garbage, node.Layout.Shards, host.Clock())
-	if r.pace.compact {
-		found.action = space.CompactShard
-	}
-	if found.action == space.SampleShard {
-		found.sample, found.sampled, err = store.SampleShard(db, s)
-	}
-
-	return found, err
-}
-
-// compactIfDue compacts a replica if it has enough garbage, and returns how long that took. records are the index
-// records of the sampled users. It fails with store.ErrStore or store.ErrFull.
-func compactIfDue(node *bus.Node, r *reclaimState, info bus.ReplicaInfo, found findings, records []index.Change) (
-	time.Duration, error) {
-	db := info.DB
-	s := info.State.Shard
-	garbage := found.garbage
-
-	buckets := space.AllBuckets()
-	due := found.action == space.CompactShard
-	var unexplained uint64
-	if found.action == space.SampleShard {
-		size, err := store.ReservationBytes(db, s, info.Reserved)
-		if err != nil {
-			return 0, err
-		}
-
-		sample := store.WithIndexRecords(found.sample, index.InUse(info.Indexes.Progress), records)
-		users := space.WithoutReservations(garbage, info.Reserved, size)
-		unexplained = space.Unexplained(users, sample)
-		due = space.ReclaimAtRest(users, sample, r.pace.load, r.bias)
-		if !due {
-			buckets, due = space.ReclaimSampled(users, sample, node.Layout.Shards)
-		}
-	}
-	if !due {
-		return 0, nil
-	}
-
-	r.decision.Sampled = 0 // forget the sample, so that the next check takes a new one if this compaction fails
-	r.pace.compact = false
-
-	before := store.TablesOf(db, s)
-	events, err := store.EventSpaceOf(db, s, firstRetained(node.Retention, &r.events))
-	if err == nil {
-		err = store.CheckCompactionSpace(db, space.RoomWithEvents(garbage, events))
-	}
-	if err != nil {
-		return 0, err
-	}
-
-	// If the event log's files are mostly live data, compact only the users. The log may be far larger than the users,
-	// and rewriting it would free little.
-	whole := buckets == space.AllBuckets()
-	began := time.Now()
-	if whole && !garbage.Refilled && 2*events.Live > events.Files {
-		whole = false
-		store.CompactUsers(db, s)
-	} else {
-		store.Compact(db, s, buckets)
-	}
-	took := time.Since(began)
-
-	after := store.TablesOf(db, s)
-	if whole && !store.Rewritten(before, after) {
-		return took, fmt.Errorf("%w: the compaction did not rewrite all files of the shard, so some deleted data "+
-			"remains", store.ErrStore)
-	}
-
-	if buckets == space.AllBuckets() {
-		r.overwriting.Compacted = space.Superseded(info.State.Log.Applied, info.Users+info.Reserved)
-		left, _ := store.GarbageOf(db, s, 0) // an error leaves no bias
-		freed := r.overwriting.Bytes - min(r.overwriting.Bytes, left.Bytes)
-		r.bias = unexplained - min(unexplained, freed)
-	}
-	r.refilled = false
-	r.events.dueAt = 0 // measure the event log again
-	node.Log.Debug("compacted a shard", "shard", s, "tombstones", garbage.Deletes, "bytesBefore", before.Bytes,
-		"bytesAfter", after.Bytes, "took", took)
-
-	return took, nil
 }

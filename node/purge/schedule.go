@@ -14,7 +14,7 @@ import (
 const (
 	scheduleInterval = time.Second // time between two checks of the schedule
 	purgeRecordAge   = time.Minute // uptime after which a store.PurgeRecord is written if none exists
-	maxPurgeIDs      = 256
+	maxPurgeIDs      = 256         // number of requests whose reports are remembered
 )
 
 // requestedPurge is a purge that a client requested and identifies by an id.
@@ -24,75 +24,95 @@ type requestedPurge struct {
 	report bus.PurgeReport
 }
 
+// schedule is the state of Run.
+type schedule struct {
+	requested []requestedPurge // oldest first
+	status    textapi.PurgeStatus
+
+	// The latest purge.
+	round   int // its number, counted since start-up
+	running bool
+	began   time.Time
+	ended   time.Time // of the latest purge that is over
+
+	// The latest purge that has succeeded.
+	record   store.PurgeRecord
+	recorded bool      // the store has a record
+	since    time.Time // record.Since on the monotonic clock, so that no jump of the wall clock moves the next purge
+}
+
 // Run is the loop that starts purges, one at a time: on request, and when space.PurgeDue says so. All requests that
 // arrive during a purge are served together by the next purge.
 func Run(node *bus.Node, handles *bus.Replicas, wiring *Wiring) {
 	progress := make(chan purgeProgress)
 	started := time.Now()
 	ticks := time.NewTicker(scheduleInterval)
-	record, recorded := LoadRecord(node, wiring.DB)
-	last := started.Add(record.Since.Sub(started)) // on the monotonic clock, so that no jump moves the next purge
 
-	var requested []requestedPurge
-	var status textapi.PurgeStatus
-	var began, failed time.Time
-	var round int
-	var running bool
+	var s schedule
+	s.record, s.recorded = LoadRecord(node, wiring.DB)
+	s.since = started.Add(s.record.Since.Sub(started))
 
 	for {
-		if record.Purged {
-			status.PurgedUpTo = record.Since.UTC()
+		if s.record.Purged {
+			s.status.PurgedUpTo = s.record.Since.UTC()
 		}
-		wiring.Status.Store(new(status)) // a copy, because this loop keeps changing status
+		wiring.Status.Store(new(s.status)) // a copy, because this loop keeps changing the status
 
 		due := false
 		select {
 		case request := <-wiring.Requests:
 			var report bus.PurgeReport
-			requested, report = admitPurge(requested, request.ID, round, status.Step)
+			s.requested, report = admitPurge(s.requested, request.ID, s.round, s.status.Step)
 			request.Reply <- report
 
 		case p := <-progress:
-			status.Step = p.step
-			if !p.ended {
-				break
-			}
-
-			report := reportPurge(node, p, time.Since(began))
-			for i := range requested {
-				if requested[i].round == round {
-					requested[i].report = report
-				}
-			}
-
-			running = false
-			status.Error = report.Detail
-			failed = time.Now()
-			if p.err == nil {
-				record = store.PurgeRecord{Since: began.Round(0), Purged: true}
-				recorded, last = true, began
+			s.status.Step = p.step
+			if p.ended {
+				endRound(&s, reportPurge(node, p, time.Since(s.began)))
 			}
 
 		case <-ticks.C:
 			// Store an initial record. Without one, the time until the first purge would be counted afresh at every
 			// start, and a node that restarts often would never purge.
-			if !recorded && node.Config.PurgeWithin > 0 && time.Since(started) >= purgeRecordAge {
-				recorded = store.PutLocal(wiring.DB, store.PurgeKey, store.EncodePurge(record)) == nil
+			if !s.recorded && node.Config.PurgeWithin > 0 && time.Since(started) >= purgeRecordAge {
+				s.recorded = store.PutLocal(wiring.DB, store.PurgeKey, store.EncodePurge(s.record)) == nil
 			}
 
-			due = !running && space.PurgeDue(space.PurgeSchedule{Within: int64(node.Config.PurgeWithin),
-				SinceLast: int64(time.Since(last)), Failed: status.Error != "",
-				SinceFailed: int64(time.Since(failed)), InSync: allInSync(handles)})
+			due = !s.running && space.PurgeDue(space.PurgeSchedule{
+				Within:      int64(node.Config.PurgeWithin),
+				SinceLast:   int64(time.Since(s.since)),
+				Failed:      s.status.Error != "",
+				SinceFailed: int64(time.Since(s.ended)),
+				InSync:      allInSync(handles),
+			})
 		}
 
-		wanted := len(requested) > 0 && requested[len(requested)-1].round > round
-		if !running && (due || wanted) {
-			round++
-			running = true
-			began = time.Now()
+		wanted := len(s.requested) > 0 && s.requested[len(s.requested)-1].round > s.round
+		if !s.running && (due || wanted) {
+			s.round++
+			s.running = true
+			s.began = time.Now()
 			node.Log.Info("purging deleted users", "requested", wanted)
-			go purge(node, handles, wiring, began, wanted, progress)
+			go purge(node, handles, wiring, s.began, wanted, progress)
 		}
+	}
+}
+
+// endRound records the report of the purge that has just ended, also for the requests that it has served.
+func endRound(s *schedule, report bus.PurgeReport) {
+	for i := range s.requested {
+		if s.requested[i].round == s.round {
+			s.requested[i].report = report
+		}
+	}
+
+	s.running = false
+	s.ended = time.Now()
+	s.status.Error = report.Detail
+	if report.State == space.PurgeDone {
+		s.record = store.PurgeRecord{Since: s.began.Round(0), Purged: true}
+		s.recorded = true
+		s.since = s.began
 	}
 }
 
@@ -120,7 +140,10 @@ func LoadRecord(node *bus.Node, db store.DB) (record store.PurgeRecord, recorded
 func admitPurge(requested []requestedPurge, id string, round int, step string) ([]requestedPurge, bus.PurgeReport) {
 	at := slices.IndexFunc(requested, func(r requestedPurge) bool { return r.id == id })
 	if at < 0 {
-		requested = append(requested[max(0, len(requested)+1-maxPurgeIDs):], requestedPurge{id: id, round: round + 1})
+		if len(requested) >= maxPurgeIDs {
+			requested = requested[1:]
+		}
+		requested = append(requested, requestedPurge{id: id, round: round + 1})
 		at = len(requested) - 1
 	}
 
