@@ -41,7 +41,8 @@ func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, wiring *WALWiri
 	// The failed write may have left garbage after the last synced batch. Recovery tolerates such garbage only after a
 	// reboot, so clear the boot id to make the restart look like one.
 	synced.Boot = 0
-	for slot := range int64(2) {
+	const slots = 2 // of the file; neither may keep the old boot id
+	for slot := range int64(slots) {
 		if err := wal.WriteSyncNote(node.Config.Data, synced, slot); err != nil {
 			node.Log.Warn("cannot record how far the WAL is synced", "error", err)
 		}

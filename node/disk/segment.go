@@ -19,17 +19,23 @@ func nextSegmentBytes(w *walLoop, filled, now int64) int64 {
 	return max(byRate, space.LeastSegmentBytes(now-w.userWroteAt))
 }
 
-// reportFullSegment tells RunPruning about a segment that had no room for the next batch, and which size of spare file
-// to prepare.
-func reportFullSegment(w *walLoop, closed wal.State, spare, began int64) {
-	w.wiring.ClosedSegments <- bus.Segment{
+// closedSegment describes the segment before the current one. closed is its last state.
+func closedSegment(w *walLoop, closed wal.State, closedAt int64) bus.Segment {
+	return bus.Segment{
 		Number:   closed.Segment,
 		Last:     closed.Sequence,
 		Bytes:    closed.Bytes,
-		ClosedAt: host.Clock(),
+		ClosedAt: closedAt,
 		Flushed:  wal.StateOf(w.log).Flushed,
-		Spare:    spare,
 	}
+}
+
+// reportFullSegment tells RunPruning about a segment that had no room for the next batch, and which size of spare file
+// to prepare.
+func reportFullSegment(w *walLoop, closed wal.State, spare, began int64) {
+	segment := closedSegment(w, closed, host.Clock())
+	segment.Spare = spare
+	w.wiring.ClosedSegments <- segment
 	w.rotatedAt = began
 }
 
@@ -54,14 +60,9 @@ func mustEndEarly(w *walLoop, work *walWork) bool {
 
 // reportEarlyEnd tells RunPruning about a segment that has ended early, and advances what was waiting for that.
 func reportEarlyEnd(w *walLoop, work *walWork, closed wal.State) {
-	w.wiring.ClosedSegments <- bus.Segment{
-		Number:   closed.Segment,
-		Last:     closed.Sequence,
-		Bytes:    closed.Bytes,
-		ClosedAt: cmp.Or(w.flush.lastWrite, work.began),
-		Flushed:  wal.StateOf(w.log).Flushed,
-		Sealed:   work.seal != nil,
-	}
+	segment := closedSegment(w, closed, cmp.Or(w.flush.lastWrite, work.began))
+	segment.Sealed = work.seal != nil
+	w.wiring.ClosedSegments <- segment
 	w.rotatedAt = work.began
 
 	switch {

@@ -3,7 +3,6 @@ package disk
 import (
 	"errors"
 	"fmt"
-	"sort"
 	"time"
 
 	"tandem/internal/host"
@@ -73,8 +72,9 @@ func RunWALReader(node *bus.Node, db store.DB, lookups chan<- bus.IndexLookup, r
 		}
 
 		var response WALResponse
-		reopened := false
+		reopened := false // a request starts at most one new pass
 		for {
+			// Take what has been read ahead.
 			canContinue := own.contiguous
 			if canContinue {
 				response.Entries, *own, canContinue = takeEntries(response.Entries, *own, request)
@@ -133,7 +133,10 @@ func RunWALReader(node *bus.Node, db store.DB, lookups chan<- bus.IndexLookup, r
 // remaining returns how many more entries may be added to a response that already has the given ones.
 func remaining(request WALRequest, entries []shard.Entry) uint64 {
 	next := request.First + uint64(len(entries))
-	if next > request.Last || request.MaxBytes > 0 && bus.EntriesSize(entries) >= request.MaxBytes {
+	if next > request.Last {
+		return 0
+	}
+	if request.MaxBytes > 0 && bus.EntriesSize(entries) >= request.MaxBytes {
 		return 0
 	}
 
@@ -155,7 +158,8 @@ func takeEntries(entries []shard.Entry, ahead readahead, request WALRequest) (
 		next := request.First + uint64(len(entries))
 
 		gap := entry.LSN > next && replica.Follows(request.History, entry.LSN, entry)
-		full := len(entries) >= request.MaxEntries || request.MaxBytes > 0 && size >= request.MaxBytes
+		reachedMaxBytes := request.MaxBytes > 0 && size >= request.MaxBytes
+		full := len(entries) >= request.MaxEntries || reachedMaxBytes
 		if gap || full || next > request.Last {
 			ahead.entries = append([]shard.Entry(nil), ahead.entries[i:]...)
 			return entries, ahead, !gap
@@ -228,78 +232,4 @@ func addToReadaheads(readaheads []readahead, inPass []bool, parts []store.Logged
 			*ahead = readahead{next: ahead.next, requestedAt: ahead.requestedAt}
 		}
 	}
-}
-
-// Minimum distances between two index points of a shard. A point is kept if it is at least IndexStep LSNs or
-// indexStepBatches batches after the previous point. The distance in batches matters for rarely written shards, where
-// most of the WAL between two entries belongs to other shards.
-const (
-	IndexStep        = 32 // LSNs of the shard
-	indexStepBatches = 64 // WAL batches
-)
-
-// maxIndexPoints limits the number of index points per shard. At the limit, the older half is dropped.
-const maxIndexPoints = 1 << 14
-
-// IndexPoint records that all of a shard's entries with an LSN above lsn are in WAL batches with a sequence number
-// above sequence.
-type IndexPoint struct{ lsn, sequence uint64 }
-
-// RunWALIndex owns the sparse index, which gives the approximate place of each shard's entries in the WAL. Without it,
-// searching the WAL would cost more than the catch-up itself. points is the index built at start-up: for each shard,
-// its points in LSN order.
-func RunWALIndex(updates <-chan bus.IndexUpdate, lookups <-chan bus.IndexLookup, points [][]IndexPoint) {
-	for {
-		select {
-		case update := <-updates:
-			points = AddIndexPoints(points, update)
-		case lookup := <-lookups:
-			lookup.Reply <- sequenceBefore(points[lookup.Shard], lookup.LSN)
-		}
-	}
-}
-
-// sequenceBefore returns the sequence number of a batch that precedes the batch containing the given LSN, or 0 if none
-// is known.
-func sequenceBefore(points []IndexPoint, lsn uint64) uint64 {
-	i := sort.Search(len(points), func(i int) bool { return points[i].lsn >= lsn })
-	if i == 0 {
-		return 0
-	}
-
-	return points[i-1].sequence
-}
-
-// AddIndexPoints adds a batch to the index. A shard that is wiped, or whose LSN decreases, loses its points.
-//
-// It must be called for every batch with entries, so that a shard's last point always has the LSN of the shard's newest
-// entry. The batches from there to the shard's next entry then have nothing of that shard. So when the next entry
-// arrives, AddIndexPoints moves the last point to just before the new batch, and a search skips those batches.
-func AddIndexPoints(points [][]IndexPoint, update bus.IndexUpdate) [][]IndexPoint {
-	for _, position := range update.Positions {
-		if position.Suffix.Number > 0 || position.Staged || position.Unstaged {
-			continue
-		}
-
-		list := points[position.Shard]
-		if len(list) == 0 || position.Wiped || position.LSN < list[len(list)-1].lsn {
-			list = []IndexPoint{{}}
-		}
-
-		last := len(list) - 1
-		list[last].sequence = update.Sequence - 1
-
-		tooClose := last > 0 && list[last].lsn < list[last-1].lsn+IndexStep &&
-			list[last].sequence < list[last-1].sequence+indexStepBatches
-		switch {
-		case tooClose:
-			list = list[:last]
-		case last >= maxIndexPoints:
-			list = append([]IndexPoint(nil), list[last/2:]...)
-		}
-
-		points[position.Shard] = append(list, IndexPoint{lsn: position.LSN, sequence: update.Sequence})
-	}
-
-	return points
 }

@@ -6,7 +6,6 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/node/wal"
-	"tandem/shard"
 	"tandem/shard/diskhealth"
 	"tandem/shard/lag"
 	"tandem/shard/views"
@@ -154,20 +153,5 @@ func WirePruning(w *bus.Wiring) *PruningWiring {
 		OptionalWAL:    w.OptionalWAL,
 		SurplusWAL:     w.SurplusWAL,
 		asideWiring:    wireAside(w),
-	}
-}
-
-// asideWiring is what pruneAside uses. Both the pruning loop and a change of a column family call that.
-type asideWiring struct {
-	Ages         bus.Latest[shard.Ages]
-	Aside        *atomic.Pointer[[]store.AsideCopy]
-	FormerStores *atomic.Pointer[[]string]
-}
-
-func wireAside(w *bus.Wiring) asideWiring {
-	return asideWiring{
-		Ages:         bus.ReadOnly(w.Ages),
-		Aside:        w.Aside,
-		FormerStores: w.FormerStores,
 	}
 }
