@@ -1,7 +1,6 @@
 package links
 
 import (
-	"math"
 	"time"
 
 	"tandem/internal/host"
@@ -10,13 +9,10 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
-	"tandem/shard/space"
 )
 
-const (
-	idleTimeout       = time.Second        // the WAL reader is closed after this long without work
-	holdRenewInterval = int64(time.Second) // well below space.HoldFor
-)
+// idleTimeout is how long the WAL reader stays open without work.
+const idleTimeout = time.Second
 
 // catchUpSession is the state of all catch-ups of one peer. Its times are in ns on the node's clock.
 type catchUpSession struct {
@@ -29,7 +25,7 @@ type catchUpSession struct {
 	requests      []bus.CatchUp // by shard: the catch-up in progress, if any
 	snapshots     []snapshot    // by shard
 	turns         turns
-	holdRenewedAt int64
+	holdRenewedAt int64 // when the hold on the WAL was last renewed after a chunk
 
 	reader    chan disk.WALRequest // nil while the WAL reader is closed
 	idleCheck *time.Ticker         // closes an idle reader; stopped during a pause, because work follows it
@@ -63,7 +59,7 @@ func RunCatchUp(node *bus.Node, loops *bus.Replicas, wiring *CatchUpWiring, peer
 		request.MaxBytes = nextChunkLimit(c, repair.Stream)
 		started := host.Clock()
 
-		if isSnapshot := repair.Whole; !isSnapshot {
+		if !repair.Whole { // the backup needs only the entries that it has missed
 			size := sendEntries(c, request)
 			finishTurn(c, repair, started, size)
 			continue
@@ -72,12 +68,11 @@ func RunCatchUp(node *bus.Node, loops *bus.Replicas, wiring *CatchUpWiring, peer
 		// A snapshot reads all its chunks from one scan, which its first turn opens.
 		snap := &c.snapshots[repair.Shard]
 		if snap.scan == nil {
-			*snap = openSnapshot(loops, request)
+			*snap = openSnapshot(c, request)
 			if snap.scan == nil { // the epoch changed or the replica is corrupt, so it will cancel this catch-up
 				finishTurn(c, repair, started, 0)
 				continue
 			}
-			snap.bytes = roomNeeded(node, wiring.DB, repair.Shard, snap.window)
 			snap.cursor, snap.err = store.NewCursor(*snap.scan)
 		}
 
@@ -167,13 +162,6 @@ func cancelCatchUp(c *catchUpSession, s int) {
 	c.requests[s] = bus.CatchUp{}
 }
 
-// holdForReadBack keeps the WAL while the peer reads back the snapshot of shard s, which may take longer than one hold
-// lasts. Other shards may send meanwhile.
-func holdForReadBack(c *catchUpSession, s int) {
-	renewHold(c, host.Clock())
-	c.turns.queue = shard.EndRepair(c.turns.queue, s)
-}
-
 // wantsSnapshot reports whether shard s has a catch-up that sends a snapshot.
 func wantsSnapshot(c *catchUpSession, s int) bool {
 	return c.requests[s].Effect.Kind == replica.SendSnapshot
@@ -190,26 +178,4 @@ func announceRead(c *catchUpSession, s int, first uint64) {
 		go disk.RunWALReader(c.node, c.wiring.DB, c.wiring.IndexLookups, c.reader)
 	}
 	c.reader <- disk.WALRequest{Shard: s, First: first}
-}
-
-// renewHold tells the pruning loop which WAL segments to keep for the running catch-ups. Such a hold expires after
-// space.HoldFor, so it must be renewed.
-func renewHold(c *catchUpSession, now int64) {
-	hold := space.LogHold{After: math.MaxUint64, Since: math.MaxInt64, Until: now + space.HoldFor} // keeps nothing yet
-
-	for s := range c.requests {
-		fx := &c.requests[s].Effect
-		switch {
-		case c.snapshots[s].scan != nil:
-			// The scan may lack the writes just before openedAt, so the WAL must keep those too.
-			hold.Since = min(hold.Since, c.snapshots[s].openedAt-space.KeepLogFor)
-		case readsWAL(fx):
-			reply := make(chan uint64, 1)
-			c.wiring.IndexLookups <- bus.IndexLookup{Shard: s, LSN: fx.LSN, Reply: reply}
-			hold.After = min(hold.After, <-reply)
-		}
-	}
-
-	// If the queue is full, the next renewal sends the hold again.
-	bus.Offer(c.wiring.WALHolds, bus.WALHold{Peer: c.peer, Hold: hold})
 }

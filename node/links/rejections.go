@@ -39,7 +39,7 @@ func trackRejection(log *slog.Logger, known map[string]bus.Rejection, r bus.Reje
 	maps.DeleteFunc(known, expired)
 
 	old, seen := known[r.Peer]
-	if r.Mismatch == "" {
+	if accepted := r.Mismatch == ""; accepted {
 		delete(known, r.Peer)
 		if seen {
 			log.Info("previously rejected peer is now accepted", "peer", r.Peer)
