@@ -91,29 +91,11 @@ func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers,
 		reasons, replaced = nil, nil
 		for _, info := range bus.InspectReplicas(loops) {
 			r := &info.State
-			witness := shard.IsWitness(r.View, node.Self)
-			if !r.Known || (r.View.Leader != node.Self && !witness) {
+			if !isNeeded(r, node.Self) {
 				continue
 			}
 
-			leader, backup := sessions[r.View.Leader], sessions[r.View.Backup]
-			contact := contactWith(peers, r.View.Backup, now)
-			contact.Stuck = replica.CannotRepair(r)
-			contact.Suffices = r.View.InSync || witness
-			obstacle := lease.ObstacleTo(&backup, contact, now)
-			name := bus.NodeName(node, r.View.Backup)
-			if witness {
-				contact = contactWith(peers, r.View.Leader, now)
-				contact.Suffices = true
-				toLeader := lease.ObstacleTo(&leader, contact, now)
-				obstacle = lease.WitnessObstacle(toLeader, obstacle)
-				if obstacle == toLeader {
-					name = bus.NodeName(node, r.View.Leader)
-				}
-			}
-			if obstacle == lease.SelfSuspended || obstacle == lease.SelfReplaced {
-				name = bus.NodeName(node, node.Self)
-			}
+			obstacle, culprit := findObstacle(peers, sessions, r, node.Self, now)
 			if obstacle == lease.SelfReplaced {
 				replaced = append(replaced, r.Shard)
 			}
@@ -121,7 +103,7 @@ func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers,
 			if lease.KeepsWaiting(&waited[r.Shard], obstacle, elapsed, int64(unreachableAfter)) {
 				awaited = append(awaited, r.Shard)
 			}
-			if reason := name + ": " + string(obstacle); !slices.Contains(reasons, reason) {
+			if reason := bus.NodeName(node, culprit) + ": " + string(obstacle); !slices.Contains(reasons, reason) {
 				reasons = append(reasons, reason)
 			}
 		}
@@ -140,6 +122,42 @@ func awaitTransfers(node *bus.Node, loops *bus.Replicas, peers *bus.Peers,
 	return reasons, replaced
 }
 
+// isNeeded reports whether a shard depends on this node, as its leader or its witness.
+func isNeeded(r *replica.State, self int) bool {
+	return r.Known && (r.View.Leader == self || shard.IsWitness(r.View, self))
+}
+
+// findObstacle returns what keeps a shard from doing without this node, and the node that is the cause.
+func findObstacle(peers *bus.Peers, sessions map[int]lease.Session, r *replica.State, self int, now int64) (
+	obstacle lease.Obstacle, culprit int) {
+	witness := shard.IsWitness(r.View, self)
+
+	backup := sessions[r.View.Backup]
+	contact := contactWith(peers, r.View.Backup, now)
+	contact.Stuck = replica.CannotRepair(r)
+	contact.Suffices = r.View.InSync || witness
+	obstacle = lease.ObstacleTo(&backup, contact, now)
+	culprit = r.View.Backup
+
+	// A witness depends on both replicas.
+	if witness {
+		leader := sessions[r.View.Leader]
+		contact = contactWith(peers, r.View.Leader, now)
+		contact.Suffices = true
+		toLeader := lease.ObstacleTo(&leader, contact, now)
+		obstacle = lease.WitnessObstacle(toLeader, obstacle)
+		if obstacle == toLeader {
+			culprit = r.View.Leader
+		}
+	}
+
+	if obstacle == lease.SelfSuspended || obstacle == lease.SelfReplaced {
+		culprit = self
+	}
+
+	return obstacle, culprit
+}
+
 // watchOpening polls the status of a peer while it is disconnected. Nothing else tells a peer that is replaying its WAL
 // from a frozen one, because neither responds to a handshake.
 func watchOpening(wiring *bus.Wiring, peer int, slot shard.Slot, done <-chan struct{}) {
@@ -153,6 +171,7 @@ func watchOpening(wiring *bus.Wiring, peer int, slot shard.Slot, done <-chan str
 	}
 }
 
+// contactWith returns the signs of life of a peer.
 func contactWith(peers *bus.Peers, peer int, now int64) lease.Contact {
 	calledAt := peers.CalledAt[peer].Load()
 	opening := peers.Replaying[peer].Load()
