@@ -31,9 +31,12 @@ func Run(wiring *Wiring, job unique.Job, change *shard.Change, deadline int64) u
 
 		wait := time.Duration(deadline - host.Clock())
 		if next.Kind == unique.WriteUser {
-			write, granted := *change, &next.Requests[0].Change
-			write.Revision, write.Tokens = granted.Revision, granted.Tokens
-			*granted = write
+			// The job has filled in only what its reservations grant. The rest of the request is the caller's write.
+			request := &next.Requests[0]
+			write := *change
+			write.Revision = request.Change.Revision
+			write.Tokens = request.Change.Tokens
+			request.Change = write
 			wait = time.Duration(replica.WaitFor)
 		}
 		events := make([]*replica.Event, len(next.Requests))
@@ -52,7 +55,7 @@ func Run(wiring *Wiring, job unique.Job, change *shard.Change, deadline int64) u
 			return unique.Next{Reply: reply}
 		case reply.Refusal == 0:
 			job, next = unique.Step(job, known, replies)
-		default:
+		default: // repeat the same requests
 			next.Pause = int64(retryPause)
 		}
 
@@ -103,8 +106,8 @@ func ask(wiring *Wiring, wait time.Duration, requests ...*replica.Event) (replie
 	return replies
 }
 
-// runAll runs jobs concurrently, and returns their results, or the first refusal. It then pauses for at least as long
-// as they took, to leave capacity for requests.
+// runAll runs jobs concurrently, and returns their results, or the first refusal. It then pauses to leave capacity for
+// requests: for as long as the jobs took, up to retryPause, and longer if the node is busy.
 func runAll(wiring *Wiring, jobs []unique.Job) ([]unique.Next, error) {
 	began := host.Clock()
 	pending := make([]chan unique.Next, len(jobs))

@@ -2,6 +2,7 @@ package reserve
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"tandem/internal/host"
@@ -16,89 +17,128 @@ const sweepInterval = time.Second
 
 var errNotCurrent = errors.New("the replica is not in sync")
 
+// sweepTask is one sweep of one replica.
+type sweepTask struct {
+	info     *bus.ReplicaInfo
+	revision uint64 // of the constraints, when the sweep was planned
+	// onlyShared limits the sweep to the reservations with several owners, which a check of a constraint leaves behind.
+	onlyShared bool
+	done       chan<- error // receives the result of a requested sweep; nil for a routine one
+}
+
+// sweepHistory is what RunSweeper remembers of a shard's successful sweeps.
+type sweepHistory struct {
+	revision uint64 // of the constraints, at the last sweep of any kind
+
+	// The last sweep of all reservations.
+	sweptAt int64         // in ns on the node's clock; before the first sweep, the start of the loop
+	kept    unique.Counts // what it has left; forgotten when the constraints change
+}
+
 // RunSweeper removes stale reservations from the shards that this node leads (rule R73). It only saves space: a stale
 // reservation blocks no write. After a check, it also removes the former duplicates, which would slow lookups down.
 // On request, it sweeps any replica that is in sync.
 func RunSweeper(wiring *Wiring, requests <-chan bus.SweepRequest) {
-	started := host.Clock()
-	sweptAt := map[int]int64{}
-	kept := map[int]unique.Counts{} // by the last sweep
-	prunedIn := map[int]uint64{}    // the revision of the constraints
+	histories := slices.Repeat([]sweepHistory{{sweptAt: host.Clock()}}, wiring.Layout.Shards)
 	ticks := time.Tick(sweepInterval)
 
 	for {
-		request := bus.SweepRequest{Shard: -1}
+		var tasks []sweepTask
 		select {
 		case <-ticks:
-		case request = <-requests:
+			tasks = planRoutine(wiring, histories)
+		case request := <-requests:
+			tasks = planRequested(wiring, request)
 		}
 
-		all := wiring.State.Load().Constraints
-		var infos []bus.ReplicaInfo
-		if all.Revision > 0 || request.Done != nil {
-			infos = bus.InspectReplicas(wiring.Replicas)
-		}
-
-		outcome := errNotCurrent
-		for i := range infos {
-			info := &infos[i]
-			s := info.State.Shard
-			idle := info.Now - max(sweptAt[s], started)
-			unpruned := prunedIn[s] != all.Revision
-			if unpruned {
-				delete(kept, s)
-			}
-			counts := unique.Counts{Reserved: info.Reserved, Users: info.Users}
-			due := s == request.Shard || unique.SweepDue(counts, kept[s], len(all.List), idle)
-			leads := info.State.Known && info.State.View.Leader == wiring.Self
-			routine := request.Done == nil && leads && (due || unpruned)
-			if s != request.Shard && !routine {
-				continue
-			}
-
-			// The scan has all stored writes, so that a purge misses no reservation. A backup replica can sweep from its
+		for _, task := range tasks {
+			// The scan has all applied writes, so that a purge misses no reservation. A backup replica can sweep from its
 			// own scan, because each step goes to a leader and names the version that it has read.
+			s := task.info.State.Shard
+			scanned := openScan(wiring, s, task.info.State.Log.Applied)
+
 			var cursor store.Cursor
-			scanned := openScan(wiring, s, info.State.Log.Applied)
+			var kept uint64
 			err := errNotCurrent
-			if (scanned.Leads || scanned.View.InSync) && !scanned.Discarded && scanned.Corruption == "" {
+			if (scanned.Leads || scanned.View.InSync) && isIntact(&scanned) {
 				cursor, err = store.NewCursor(scanned.Scan)
 			}
 			if err == nil {
-				counts.Reserved, err = sweep(wiring, s, scanned.Scan, cursor, !due)
+				kept, err = sweep(wiring, &task, scanned.Scan, cursor)
 			}
 			store.CloseScan(scanned.Scan)
 
-			outcome = err
-			if err == nil {
-				prunedIn[s] = all.Revision
+			if err == nil { // otherwise a routine sweep is still due at the next tick
+				recordSweep(&histories[s], &task, kept)
 			}
-			if err == nil && due {
-				sweptAt[s], kept[s] = host.Clock(), counts
+			if task.done != nil {
+				task.done <- err
 			}
-		}
-
-		if request.Done != nil {
-			request.Done <- outcome
 		}
 	}
 }
 
-// sweep deletes the stale reservations in a scan of shard s. If onlyShared is set, it examines only those with several
-// owners. It returns how many it has examined and kept.
-func sweep(wiring *Wiring, s int, scan store.Scan, cursor store.Cursor, onlyShared bool) (kept uint64, err error) {
+// planRoutine returns the sweeps that are due in the shards that this node leads.
+func planRoutine(wiring *Wiring, histories []sweepHistory) (tasks []sweepTask) {
+	constraints := wiring.State.Load().Constraints
+	if constraints.Revision == 0 { // there has never been a constraint
+		return nil
+	}
+
+	for _, info := range bus.InspectReplicas(wiring.Replicas) {
+		h := &histories[info.State.Shard]
+		constraintsChanged := h.revision != constraints.Revision
+		if constraintsChanged {
+			h.kept = unique.Counts{}
+		}
+
+		counts := unique.Counts{Reserved: info.Reserved, Users: info.Users}
+		allDue := unique.SweepDue(counts, h.kept, len(constraints.List), info.Now-h.sweptAt)
+		leads := info.State.Known && info.State.View.Leader == wiring.Self
+		if leads && (allDue || constraintsChanged) {
+			tasks = append(tasks, sweepTask{info: new(info), revision: constraints.Revision, onlyShared: !allDue})
+		}
+	}
+
+	return tasks
+}
+
+// planRequested returns the sweep that a request asks for. If this node has no such replica, it fails the request.
+func planRequested(wiring *Wiring, request bus.SweepRequest) []sweepTask {
+	revision := wiring.State.Load().Constraints.Revision
+	for _, info := range bus.InspectReplicas(wiring.Replicas) {
+		if info.State.Shard == request.Shard {
+			return []sweepTask{{info: new(info), revision: revision, done: request.Done}}
+		}
+	}
+	request.Done <- errNotCurrent
+
+	return nil
+}
+
+// recordSweep notes a successful sweep, which has kept that many reservations.
+func recordSweep(h *sweepHistory, task *sweepTask, kept uint64) {
+	h.revision = task.revision
+	if !task.onlyShared {
+		h.sweptAt = host.Clock()
+		h.kept = unique.Counts{Reserved: kept, Users: task.info.Users}
+	}
+}
+
+// sweep deletes the stale reservations in a scan. It returns how many reservations it has examined and kept.
+func sweep(wiring *Wiring, task *sweepTask, scan store.Scan, cursor store.Cursor) (kept uint64, err error) {
 	for left := cursor.Reserved; left > 0 && err == nil; {
-		var reservations []shard.Record
-		reservations, cursor, err = store.ReadUsers(scan, cursor, int(min(left, batchRecords)), batchBytes)
+		var records []shard.Record
+		records, cursor, err = store.ReadUsers(scan, cursor, int(min(left, batchRecords)), batchBytes)
 		if err != nil {
-			bus.ReportReadError(wiring.Node, wiring.Replicas, s, scan, err, store.IsCorruption(err))
+			bus.ReportReadError(wiring.Node, wiring.Replicas, task.info.State.Shard, scan, err, store.IsCorruption(err))
 			return 0, err
 		}
-		left -= uint64(len(reservations))
+		left -= uint64(len(records))
 
 		var jobs []unique.Job
-		for _, r := range reservations {
-			if shard.IsReservation(r.ID) && (!onlyShared || len(shard.ReservationOf(&r).Owners) > 1) {
+		for _, r := range records {
+			if shard.IsReservation(r.ID) && (!task.onlyShared || len(shard.ReservationOf(&r).Owners) > 1) {
 				jobs = append(jobs, unique.Sweep(r))
 			}
 		}

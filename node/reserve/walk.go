@@ -27,7 +27,7 @@ var (
 // progress is a report of walkShard.
 type progress struct {
 	bus.Walk
-	last bool
+	last bool // the walk has ended
 }
 
 // RunWalks does this node's part in checking and dropping constraints (rules R71, R72): it has each waiting shard that
@@ -44,10 +44,12 @@ func RunWalks(wiring *Wiring, raftEntries chan<- []byte, published *atomic.Point
 		case <-ticks:
 			ticked = true
 		case report := <-reports:
-			walks = append([]bus.Walk{report.Walk}, walks...) // replaces the earlier report, which comes later
+			// currentWalks keeps only the first report of each walk, so this replaces the previous one.
+			walks = append([]bus.Walk{report.Walk}, walks...)
 			walking = !report.last
 		}
 
+		// A new cluster first gets its initial constraints. Each adds one revision, which thus counts them.
 		state := wiring.State.Load()
 		if revision := state.Constraints.Revision; bus.IsFounding(wiring.Node, state) {
 			name := wiring.FirstUnique[revision]
@@ -67,8 +69,8 @@ func RunWalks(wiring *Wiring, raftEntries chan<- []byte, published *atomic.Point
 
 		// A walk that has failed waits for the others, and for a tick.
 		next := slices.IndexFunc(walks, func(w bus.Walk) bool { return !w.Done && w.Error == "" })
-		if unfinished := slices.IndexFunc(walks, func(w bus.Walk) bool { return !w.Done }); next < 0 && ticked {
-			next = unfinished
+		if next < 0 && ticked {
+			next = slices.IndexFunc(walks, func(w bus.Walk) bool { return !w.Done })
 		}
 		if next >= 0 && !walking {
 			walking = true
@@ -106,7 +108,7 @@ func walkShard(wiring *Wiring, all shard.Constraints, w bus.Walk, reports chan<-
 			w.Error = err.Error()
 		}
 		w.Done = err == nil
-		reports <- progress{w, true}
+		reports <- progress{Walk: w, last: true}
 	}()
 
 	c := shard.ConstraintOn(&all, w.Field)
@@ -122,7 +124,7 @@ func walkShard(wiring *Wiring, all shard.Constraints, w bus.Walk, reports chan<-
 	scanned := openScan(wiring, w.Shard, barrier.Record.LSN)
 	scan := scanned.Scan
 	defer store.CloseScan(scan)
-	if !scanned.Leads || scanned.Discarded || scanned.Corruption != "" || scanned.Written < barrier.Record.LSN {
+	if !scanned.Leads || !isIntact(&scanned) || scanned.Written < barrier.Record.LSN {
 		err = errNotLeading
 		return
 	}
@@ -138,8 +140,9 @@ func walkShard(wiring *Wiring, all shard.Constraints, w bus.Walk, reports chan<-
 			return
 		}
 
+		// runAll also paces the scan, so it is called at least once, even without a job.
 		jobs, ids := jobsFor(&w.Walk, c, users)
-		for done := 0; err == nil && (done == 0 || done < len(jobs)); done += batchRecords { // runAll also paces the scan
+		for done := 0; err == nil && (done == 0 || done < len(jobs)); done += batchRecords {
 			var results []unique.Next
 			results, err = runAll(wiring, jobs[done:min(done+batchRecords, len(jobs))])
 			for i := range results {
@@ -165,7 +168,8 @@ func jobsFor(w *textapi.Walk, c shard.Constraint, users []shard.Record) (jobs []
 				addConflict(w, users[i].ID, nil)
 				continue
 			}
-			jobs, ids = append(jobs, unique.Walk(users[i].ID, v)), append(ids, users[i].ID)
+			jobs = append(jobs, unique.Walk(users[i].ID, v))
+			ids = append(ids, users[i].ID)
 		}
 	}
 
@@ -180,6 +184,10 @@ func openScan(wiring *Wiring, s int, lsn uint64) bus.ShardScan {
 	return <-opened
 }
 
+// isIntact reports whether the replica of a scan is neither discarded nor corrupt.
+func isIntact(scanned *bus.ShardScan) bool { return !scanned.Discarded && scanned.Corruption == "" }
+
+// addConflict counts a user whose value cannot be unique, and keeps the first few as examples.
 func addConflict(w *textapi.Walk, id string, holders []string) {
 	w.Conflicts++
 	if len(w.Examples) < textapi.MaxExamples {
