@@ -12,29 +12,30 @@ const (
 	// afterAllRanks follows every rank, because no id has the byte 0xff.
 	afterAllRanks = search.FirstUnranked + "\xff"
 
-	maxStreamBatch = 256
+	maxStreamBatch = 256 // records that one read takes from a shard
+	spareRecords   = 3   // what a stream first reads beyond its average share of the page
 )
 
 // rankWalk examines the users of all shards in the query's order. It merges the records of their indexes, and reads
 // only the users whose turn has come.
 type rankWalk struct {
-	access   search.Access
-	isUsable bool
+	access   search.Access // the index of the query's order, and its ranges
+	isUsable bool          // that index can serve this search
 
 	streams        []stream    // by shard; nil until the first read
 	ahead          []candidate // read, but some stream may still have an earlier one
 	ready          []candidate // sorted
-	unrankedFollow bool        // see search.InBounds
+	unrankedFollow bool        // users that the index does not rank remain to be examined after its ranges
 
-	matches int
-	wasted  int
+	matches int // the users that have matched
+	wasted  int // the work on records and users that have not
 	earlier int // what the query's earlier frames have wasted on these shards
 }
 
 // stream reads the records of one shard.
 type stream struct {
 	spans []span // the unread ones, in the order of reading
-	batch int
+	batch int    // records in the next read
 
 	// readTo precedes the ranks of all unread records. It is that of a value without an id, because the users who share
 	// a value are ranked by their ids, but stored by their keys.
@@ -61,8 +62,9 @@ func ReadByRank(s *IndexSearch) {
 
 	behind := readToAll(w.streams)
 	if behind == afterAllRanks {
-		s.isComplete, s.isPaused = !w.unrankedFollow, w.unrankedFollow
-		if w.unrankedFollow {
+		s.isComplete = !w.unrankedFollow
+		s.isPaused = w.unrankedFollow
+		if w.unrankedFollow { // the next frame goes on with them
 			q.Above = []byte(search.FirstUnranked)
 		}
 		return
@@ -79,9 +81,10 @@ func ReadByRank(s *IndexSearch) {
 		for _, c := range found {
 			id, _ := shard.KeyID(userKey(c.position))
 			c.rank = string(search.IndexRank(c.value, id, q.Descending))
-			next.readTo = c.rank[:len(c.rank)-len(id)]
+			next.readTo = c.rank[:len(c.rank)-len(id)] // a rank ends with the id
 
-			if c.rank > string(q.Above) && (len(q.Below) == 0 || c.rank < string(q.Below)) {
+			inBounds := c.rank > string(q.Above) && (len(q.Below) == 0 || c.rank < string(q.Below))
+			if inBounds {
 				w.ahead = append(w.ahead, c)
 			} else {
 				w.wasted++
@@ -112,7 +115,7 @@ func newStreams(s *IndexSearch, ranges []search.Range) []stream {
 
 	streams := make([]stream, len(s.shards))
 	for i := range streams {
-		streams[i] = stream{spans: slices.Clone(spans), batch: s.task.Limit/s.layout.Shards + 3}
+		streams[i] = stream{spans: slices.Clone(spans), batch: s.task.Limit/s.layout.Shards + spareRecords}
 		if len(spans) == 0 {
 			streams[i].readTo = afterAllRanks
 		}
@@ -161,7 +164,8 @@ func ExamineByRank(s *IndexSearch) {
 		s.Err = outdated(user.ID)
 		return
 	}
-	s.query.Above, w.ready = []byte(c.rank), w.ready[1:]
+	s.query.Above = []byte(c.rank)
+	w.ready = w.ready[1:]
 	s.hasAdvanced = true
 
 	if !matches {

@@ -20,10 +20,12 @@ type span struct {
 	value string
 }
 
+// newSpan returns the whole of a range as a span.
 func newSpan(r search.Range, index int) span {
 	s := span{Range: r, index: index}
 	if r == search.Only(r.From) {
-		s.value, s.From = r.From, r.From+"\x00" // a group's bare value is the key of its count
+		s.value = r.From
+		s.From = successor(r.From) // a group's bare value is the key of its count
 	}
 
 	return s
@@ -31,13 +33,17 @@ func newSpan(r search.Range, index int) span {
 
 // candidate is a user whom a record of an index proposes.
 type candidate struct {
-	shard    int // in IndexSearch.shards
-	index    int
-	value    string
+	shard    int    // in IndexSearch.shards
+	index    int    // in Indexes.Fields
+	value    string // the indexed value
 	position string // the user's key without its first byte, and so beginning with its bucket
 	rank     string // only in the walk by rank
 }
 
+// successor returns the first string that sorts after s.
+func successor(s string) string { return s + "\x00" }
+
+// userKey returns the key of the user at a position.
 func userKey(position string) []byte { return append([]byte{shard.UserPrefix}, position...) }
 
 // readSpan takes up to n records off one end of a span in the shard s.shards[at], and appends their candidates to
@@ -64,6 +70,7 @@ func readSpan(s *IndexSearch, at int, from *span, backward bool, n int, found []
 			break
 		}
 
+		// A record is a value, followed by its user's position.
 		valueLen := len(from.value)
 		if valueLen == 0 {
 			valueLen = search.IndexValueLen(record)
@@ -82,18 +89,20 @@ func readSpan(s *IndexSearch, at int, from *span, backward bool, n int, found []
 	}
 	s.Err = w.Err
 
+	// Shrink the span to what is still unread.
 	switch {
-	case n > 0:
+	case n > 0: // it has ended
 		from.To = from.From
 	case backward:
 		from.To = last
 	default:
-		from.From = last + "\x00"
+		from.From = successor(last)
 	}
 
 	return found
 }
 
+// isUnread reports whether a span may have more records.
 func isUnread(s *span) bool { return s.From < s.To }
 
 // readUser reads a candidate's user. If that fails, it sets s.Err and reports false.
@@ -110,11 +119,13 @@ func readUser(s *IndexSearch, c *candidate) (user shard.Record, ok bool) {
 	default:
 		user, err = store.DecodeValue(unsafe.String(unsafe.SliceData(value), len(value))) // the copy is ours alone
 	}
-	user.ID, s.Err = id, err
+	user.ID = id
+	s.Err = err
 
 	return user, err == nil
 }
 
+// outdated returns the error for an index record that does not fit its user.
 func outdated(id string) error {
 	return fmt.Errorf("%w: the index record of the user %s is outdated", store.ErrIndex, id)
 }

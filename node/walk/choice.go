@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	firstSample = 32 // records of each range; each further sample of a term is four times as large
+	firstSample  = 32 // records of each range
+	sampleGrowth = 4  // factor from the cost that a term is known to have to the size of its next sample
 
 	// fairBuckets is how many buckets a sample of one value must cover, so that its density tells the value's size.
 	fairBuckets = 4
@@ -20,11 +21,12 @@ type choice struct {
 	costs    []int           // records and seeks in one shard; a lower bound unless the term isKnown
 	isKnown  []bool
 
-	chosen    []int
-	cost      int  // of the chosen terms, or search.Unusable
-	isSettled bool // no other terms can be cheaper
+	chosen    []int // the terms that seem cheapest
+	cost      int   // of the chosen terms, or search.Unusable
+	isSettled bool  // no other terms can be cheaper
 }
 
+// newChoice returns the choice before any sample, when a term costs one seek for each of its ranges.
 func newChoice(terms []search.Term, accesses []search.Access) choice {
 	c := choice{accesses: accesses, costs: slices.Repeat([]int{search.Unusable}, len(terms)),
 		isKnown: make([]bool, len(terms))}
@@ -49,9 +51,11 @@ func Sample(s *IndexSearch) {
 			continue
 		}
 
-		access, most := c.accesses[term], search.MaxUnsorted(&s.task)
-		n := min(max(4*c.costs[term], firstSample), most)
-		c.costs[term], c.isKnown[term] = len(access.Ranges), true
+		access := c.accesses[term]
+		most := search.MaxUnsorted(&s.task)
+		n := min(max(sampleGrowth*c.costs[term], firstSample), most)
+		c.costs[term] = len(access.Ranges)
+		c.isKnown[term] = true
 
 		for _, r := range access.Ranges {
 			rest := newSpan(r, access.Index)
@@ -61,13 +65,14 @@ func Sample(s *IndexSearch) {
 			case s.Err != nil:
 				c.isKnown[term] = false
 				return
-			case !isUnread(&rest):
+			case !isUnread(&rest): // the sample is the whole range
 				c.costs[term] += size
 			case rest.value != "" && (n == most || found[size-1].position[0] >= fairBuckets):
+				// The users of one value are in the order of their buckets, so the sample's reach tells their number.
 				c.costs[term] += int(float64(size) / shareBefore(found[size-1].position))
-			case n == most:
+			case n == most: // several values, with too many users to sort
 				c.costs[term] += search.Unusable
-			default:
+			default: // only a lower bound
 				c.costs[term] += size
 				c.isKnown[term] = false
 			}
@@ -87,5 +92,7 @@ func shareBefore(position string) float64 {
 		return 0
 	}
 
-	return (float64(position[0]) + 0.5) / 256
+	bucket := position[0]
+
+	return (float64(bucket) + 0.5) / float64(numBuckets) // on average, a position is in the middle of its bucket
 }

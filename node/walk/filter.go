@@ -24,7 +24,8 @@ func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 	hash := shard.EmailHash(cursor.filter.Email)
 	replaced, recent := replica.Overlaid(slices.Concat(scanned.Unapplied...))
 
-	var candidates, keys [][]byte
+	// Find the users with the hash: in the index, unless a recent write has replaced them, and among the recent writes.
+	var candidates [][]byte
 	prefix := store.AppendEmailPrefix(nil, hash)
 	w := store.NewWalk(scanned.Scan, prefix)
 	for len(candidates) <= shard.MaxEmailMatches && store.Advance(&w) && bytes.HasPrefix(w.Key, prefix) {
@@ -48,6 +49,8 @@ func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 		return 0, Cursor{}, fmt.Errorf("%w: more than %d in one shard", ErrTooMany, shard.MaxEmailMatches)
 	}
 
+	// Keep those that match the filter.
+	var keys [][]byte
 	for _, key := range candidates {
 		var user shard.Record
 		value, err := store.GetFrom(scanned.Scan, key)
@@ -60,7 +63,7 @@ func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 			return 0, Cursor{}, err
 		case shard.EmailHash(user.Email) != hash:
 			id, _ := shard.KeyID(key)
-			return 0, Cursor{}, fmt.Errorf("%w: the index record of the user %s is outdated", store.ErrIndex, id)
+			return 0, Cursor{}, outdated(id)
 		case shard.Matches(&cursor.filter, user.Email, user.Group):
 			keys = append(keys, key)
 		}
@@ -76,6 +79,7 @@ func StartEmail(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 	slices.SortFunc(keys, bytes.Compare)
 	users = uint64(len(keys))
 
+	// Skip to the start of the page.
 	if len(m.After) > 0 {
 		_, bucket := shard.ShardOf(l, string(m.After))
 		after := shard.AppendKey(nil, bucket, string(m.After))
@@ -96,7 +100,8 @@ func StartGroup(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users 
 	byOffset := len(m.After) == 0
 
 	users, err = store.GroupCount(scanned.Scan, cursor.filter.Group)
-	if err != nil || m.Limit == 0 || byOffset && m.Offset >= users {
+	isPastEnd := byOffset && m.Offset >= users
+	if err != nil || m.Limit == 0 || isPastEnd {
 		return users, Cursor{}, err
 	}
 
@@ -150,7 +155,7 @@ func ReadFiltered(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, 
 			}
 		}
 		if !found || !shard.Matches(&cursor.filter, user.Email, user.Group) {
-			return nil, Cursor{}, fmt.Errorf("%w: the index record of the user %s is outdated", store.ErrIndex, id)
+			return nil, Cursor{}, outdated(id)
 		}
 		user.ID = id
 

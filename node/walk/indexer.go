@@ -44,9 +44,10 @@ func RunIndexer(node *bus.Node, handles *bus.Replicas, pace bus.Pace, mayBeSpars
 			task := index.NextTask(scanned.Indexes, views.EnabledIndexes(node.State.Load()))
 			task.Seen = scanned.Written
 
+			// A task starts only once RocksDB has the result of the previous one.
 			stored, err := store.GetFrom(scanned.Scan, []byte(store.MetaIndexes))
 			isStored := err == nil && store.DecodeProgress(stored) == scanned.Indexes.Built
-			fitsFormat := task.Sparse == 0 || host.IsClosed(mayBeSparse) // rule R111
+			fitsFormat := task.Sparse == 0 || host.IsClosed(mayBeSparse) // the store's format allows it (rule R111)
 			canStart := isStored && fitsFormat && scanned.CanIndex
 			if canStart && task.Action == index.Fill {
 				var cursor store.Cursor

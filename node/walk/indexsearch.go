@@ -15,7 +15,7 @@ import (
 	"tandem/wire"
 )
 
-// yieldAfter is like yieldEvery, in turns or records.
+// yieldAfter is after how many turns, or index records, a search lets other goroutines run.
 const yieldAfter = 128
 
 // IndexSearch serves one search frame from the indexes of its shards (rule R109). Its caller takes each NextTurn.
@@ -46,14 +46,15 @@ type IndexSearch struct {
 
 	best        []match // the first matches in the order of the response, at most task.Limit
 	size        int     // of best, in bytes
-	count       uint64
-	turns       int
-	hasAdvanced bool // a response would leave fewer users to examine
-	isPaused    bool // the response has enough users
-	isComplete  bool
-	isBroad     bool // the plans cost more than a scan
+	count       uint64  // the matches, if the query only counts them
+	turns       int     // taken so far
+	hasAdvanced bool    // a response would leave fewer users to examine
+	isPaused    bool    // the response has enough users
+	isComplete  bool    // no user remains to be examined
+	isBroad     bool    // the plans cost more than a scan
 }
 
+// match is a user in the response.
 type match struct {
 	rank []byte // empty in the stored order
 	user shard.Record
@@ -74,8 +75,8 @@ const (
 
 // Indexes are those that a search may read.
 type Indexes struct {
-	Fields []string // as in a search.Term
-	slots  []shard.Index
+	Fields []string      // as in a search.Term
+	slots  []shard.Index // where each of them is stored
 }
 
 // ReadyIndexes returns the indexes that can serve queries in all of some shards.
@@ -108,7 +109,8 @@ func NewIndexSearch(l shard.Layout, m *wire.Message, shards []bus.ShardScan, ind
 	switch {
 	case len(m.Set) > 0:
 	case search.IsRanked(q):
-		q.Above, after = []byte(max(string(q.Above), after)), ""
+		q.Above = []byte(max(string(q.Above), after))
+		after = ""
 		plans.Terms = nil
 	default:
 		plans.Order.Index = search.NoIndex
@@ -121,6 +123,8 @@ func NewIndexSearch(l shard.Layout, m *wire.Message, shards []bus.ShardScan, ind
 		sparse |= shards[i].Indexes.Sparse
 	}
 	s.task.Users /= len(shards)
+
+	// The budget and the waste of earlier frames are those of the whole query, so take these shards' share.
 	earlier := int(m.Wasted) / l.Shards * len(shards)
 	if m.More {
 		s.task.Spare = search.CheapWork/l.Shards*len(shards) - earlier
@@ -143,11 +147,15 @@ func NextTurn(s *IndexSearch, until int64) Turn {
 	if s.turns%yieldAfter == 0 {
 		runtime.Gosched()
 	}
+
+	// The fault may be a wiped record. Forget the candidates that are not yet examined, and read them again without raw.
 	if s.raw && errors.Is(s.Err, store.ErrIndex) {
-		s.raw, s.Err = false, nil
+		s.raw = false
+		s.Err = nil
 		s.byRank.streams = nil
 		s.byRank.ahead, s.byRank.ready = nil, nil
-		s.byKey.ready, s.byKey.readTo = nil, s.byKey.after
+		s.byKey.ready = nil
+		s.byKey.readTo = s.byKey.after
 	}
 
 	isLate := s.hasAdvanced && host.Clock() >= until
@@ -158,7 +166,8 @@ func NextTurn(s *IndexSearch, until int64) Turn {
 		return Finished
 	}
 
-	// While the choice is open, its cost is a lower bound that grows with each sample. So the two take turns.
+	// The walk by rank goes on while it wastes less than the chosen terms would cost. While the choice is open, that cost
+	// is a lower bound that grows with each sample, so walking and sampling take turns.
 	byRank := s.byRank.isUsable && wasteByRank(s) < search.OrderBudget(&s.task, s.choice.cost, s.byRank.matches)
 	switch {
 	case byRank && len(s.byRank.ready) > 0:
@@ -217,6 +226,7 @@ func Hits(s *IndexSearch) *wire.Message {
 	id, _ := shard.KeyID(userKey(s.byKey.after))
 	hits.After = []byte(id)
 
+	// The response to a frame without a Set has only After to report its progress.
 	switch {
 	case len(m.Set) > 0:
 	case s.isBroad:

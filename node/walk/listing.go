@@ -10,6 +10,9 @@ import (
 	"tandem/wire"
 )
 
+// numBuckets is the number of buckets in a shard.
+const numBuckets = len(store.Buckets{})
+
 // Cursor is the progress of a list request. A list reads whole buckets, even if it returns only some of their users,
 // so that each bucket can be verified against its count (rule R27).
 type Cursor struct {
@@ -20,7 +23,7 @@ type Cursor struct {
 	skip  uint64 // number of users still to skip before the requested offset is reached
 
 	firstBucket   int
-	counts, found *[256]uint64 // users in each bucket: expected, and read so far
+	counts, found *[numBuckets]uint64 // users in each bucket: expected, and read so far
 
 	// A filtered list uses Remaining and these fields only.
 	filter shard.Filter
@@ -32,7 +35,7 @@ type Cursor struct {
 // (bucket, id), and begins after the id m.After or at m.Offset. Whole buckets before the offset are skipped by their
 // counts. If a bucket's count in memory may be newer than the scan, the count stored in the scan is used.
 func StartPage(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users uint64, cursor Cursor, err error) {
-	counts := [256]uint64(*scanned.Counts)
+	counts := [numBuckets]uint64(*scanned.Counts)
 	for _, bucket := range scanned.UncertainBuckets {
 		value, err := store.GetFrom(scanned.Scan, append([]byte(store.MetaBucket), bucket))
 		if err != nil {
@@ -46,7 +49,7 @@ func StartPage(l shard.Layout, scanned *bus.ShardScan, m *wire.Message) (users u
 		counts[bucket] = n
 	}
 
-	cursor = Cursor{Remaining: m.Limit, counts: &counts, found: &[256]uint64{}}
+	cursor = Cursor{Remaining: m.Limit, counts: &counts, found: &[numBuckets]uint64{}}
 	cursor.firstBucket, cursor.skip, users = shard.SkipBuckets(&counts, m.Offset)
 	if len(m.After) > 0 {
 		_, bucket := shard.ShardOf(l, string(m.After))
@@ -77,10 +80,10 @@ func ReadPage(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Curs
 	w := store.NewWalk(scan, cursor.next)
 	for store.Advance(&w) {
 		key := w.Key
-		if len(key) < 2 || key[0] != shard.UserPrefix || int(key[1]) >= endBucket {
+		if !isUserBefore(key, endBucket) {
 			break
 		}
-		bucket := key[1]
+		bucket := bucketOf(key)
 
 		switch {
 		case cursor.Remaining == 0 || bytes.Compare(key, cursor.after) <= 0:
@@ -114,3 +117,12 @@ func ReadPage(scan store.Scan, cursor Cursor, maxBytes int) ([]wire.Record, Curs
 
 	return records, Cursor{}, shard.CheckScan(cursor.counts, cursor.found, cursor.firstBucket, endBucket)
 }
+
+// isUserBefore reports whether a key is that of a user in a bucket before end. Such a key consists of shard.UserPrefix,
+// the bucket and the encoded id.
+func isUserBefore(key []byte, end int) bool {
+	return len(key) >= 2 && key[0] == shard.UserPrefix && int(key[1]) < end
+}
+
+// bucketOf returns the bucket in a user's key.
+func bucketOf(key []byte) byte { return key[1] }

@@ -35,21 +35,24 @@ func SearchPage(scan store.Scan, cursor Cursor, q *search.Query, until int64, ra
 	}
 
 	matcher := search.NewMatcher(q)
-	var found [256]uint64
-	var last []byte         // the key of the last user that was examined
-	endBucket := len(found) // the first bucket that is not read
-	size, unyielded := 0, 0
+	var found [numBuckets]uint64 // the users read from each bucket
+	var last []byte              // the key of the last user that was examined
+	endBucket := numBuckets      // the first bucket that is not read
+	size := 0                    // of the response, in bytes
+	unyielded := 0               // bytes read since other goroutines last had a turn
 	late := false
 
-	for advance(&w) && len(w.Key) >= 2 && w.Key[0] == shard.UserPrefix && int(w.Key[1]) < endBucket {
-		found[w.Key[1]]++
+	for advance(&w) && isUserBefore(w.Key, endBucket) {
+		found[bucketOf(w.Key)]++
 		unyielded += len(w.Key) + len(w.Value)
 		if unyielded >= yieldEvery {
 			unyielded = 0
 			runtime.Gosched()
 			late = host.Clock() >= until
 		}
-		if hits.More || last == nil && bytes.Compare(w.Key, cursor.after) <= 0 {
+
+		// The users after the end of the page and before its start are only counted.
+		if hits.More || (last == nil && bytes.Compare(w.Key, cursor.after) <= 0) {
 			continue
 		}
 		last = append(last[:0], w.Key...)
@@ -73,7 +76,7 @@ func SearchPage(scan store.Scan, cursor Cursor, q *search.Query, until int64, ra
 
 		if late || uint64(len(hits.Records)) == cursor.Remaining || size >= wire.PageBytes {
 			hits.More = true
-			endBucket = int(w.Key[1]) + 1
+			endBucket = int(bucketOf(w.Key)) + 1
 		}
 	}
 
