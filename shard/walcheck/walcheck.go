@@ -1,31 +1,6 @@
 package walcheck
 
-import (
-	"slices"
-
-	"tandem/shard/internal/base"
-)
-
-// RaftShard is the shard number that the WAL uses for writes to Raft's state. It is higher than that of any real shard.
-const RaftShard = base.MaxShards
-
-// CountedShards is the max number of shards whose PartCount a WAL batch's header includes although the batch does not
-// write to them.
-const CountedShards = 32
-
-// PartCount counts one shard's parts in the WAL. A batch consists of parts, each of which writes to one shard.
-type PartCount struct {
-	Shard       int    // a shard number, or RaftShard
-	Held, Total uint64 // the shard's parts in this batch, and in all batches since the process started
-}
-
-// BatchHead is the header of a WAL batch. It has a PartCount for each shard that the batch writes to, and for some
-// other shards in rotation. If a batch is lost, a jump in a shard's total in a later header shows that the lost batch
-// wrote to that shard.
-type BatchHead struct {
-	Start, Number uint64 // the store's start number, and the batch's number within that start, from 1
-	Counts        []PartCount
-}
+import "slices"
 
 // PieceKind classifies what recovery finds at one place in the WAL.
 type PieceKind uint8
@@ -95,7 +70,7 @@ func Judge(pieces []Piece, held []int, known Known) Verdict {
 		case BegunBatch:
 			gap.begun = true
 			gap.begunAfterUnreadable = gap.begunAfterUnreadable || gap.unreadable
-		default:
+		default: // a WholeBatch or a PassedBatch
 			// At start-up, a process moves the previous run's writes out of the WAL before it adds any. So batches of
 			// earlier runs do not matter, and neither does a gap before a run's first batch.
 			if p.Head.Start != run.last.Start {
@@ -106,6 +81,7 @@ func Judge(pieces []Piece, held []int, known Known) Verdict {
 				}
 			}
 
+			// If batches are missing before this one, any shard may have had parts in them, until a count settles it.
 			if gap.unreadable || gap.begun || p.Head.Number != run.last.Number+1 {
 				for _, s := range all {
 					run.uncertain[s] = true
@@ -164,6 +140,7 @@ func newLogRun(last BatchHead) logRun {
 // addBatch adds a readable batch to a run. Each count in its header settles whether that shard has lost parts.
 func addBatch(run *logRun, p *Piece) {
 	for _, c := range p.Head.Counts {
+		// Without an earlier total to compare with, a shard is complete only if no batch was lost.
 		complete := !run.uncertain[c.Shard]
 		if before, counted := run.totals[c.Shard]; counted || run.fromFirst {
 			complete = before+c.Held == c.Total
@@ -178,45 +155,6 @@ func addBatch(run *logRun, p *Piece) {
 	}
 
 	run.last = p.Head
-}
-
-// isEarlierBatch reports whether batch a was written before batch b.
-func isEarlierBatch(a, b BatchHead) bool {
-	return a.Start < b.Start || (a.Start == b.Start && a.Number < b.Number)
-}
-
-// CountParts returns the header of the next batch. parts has the shard of each part in the batch, and held lists the
-// store's shards. It updates totals, which is indexed by shard up to RaftShard.
-func CountParts(start, number uint64, parts, held []int, totals []uint64) BatchHead {
-	h := BatchHead{Start: start, Number: number, Counts: make([]PartCount, 0, len(parts)+CountedShards)}
-
-	for _, s := range parts {
-		totals[s]++
-
-		at := slices.IndexFunc(h.Counts, func(c PartCount) bool { return c.Shard == s })
-		if at < 0 {
-			at = len(h.Counts)
-			h.Counts = append(h.Counts, PartCount{Shard: s})
-		}
-		h.Counts[at].Held++
-		h.Counts[at].Total = totals[s]
-	}
-	written := len(h.Counts)
-
-	// Add the counts of some shards that this batch does not write to, rotating through held and then RaftShard.
-	for i := range min(CountedShards, len(held)+1) {
-		slot := (int(number%(1<<32))*CountedShards + i) % (len(held) + 1)
-		s := RaftShard
-		if slot < len(held) {
-			s = held[slot]
-		}
-
-		if !slices.ContainsFunc(h.Counts[:written], func(c PartCount) bool { return c.Shard == s }) {
-			h.Counts = append(h.Counts, PartCount{Shard: s, Total: totals[s]})
-		}
-	}
-
-	return h
 }
 
 // Replays reports whether start-up must replay the WAL batch with this sequence number into a column family. applied is
