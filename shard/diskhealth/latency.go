@@ -84,37 +84,6 @@ func Judge(p Tracker, began, now int64) Tracker {
 	return p
 }
 
-// Turn is one iteration of a loop that writes files, between two waits for work (rule R12). Times are in ns on the
-// node's clock. The zero value means that the loop is idle.
-type Turn struct {
-	Began    int64
-	Blocking int64 // when a request began to wait for this iteration to end; 0 if none is waiting
-}
-
-// WatchTurn records when a loop iteration (turn) begins to block a request. queued means that a request is waiting in
-// the loop's queue. Only the time from then on counts towards a slow disk: background work that delays no request is no
-// reason for a takeover, however long it takes.
-func WatchTurn(turn Turn, queued bool, now int64) Turn {
-	if turn.Began > 0 && turn.Blocking == 0 && queued {
-		turn.Blocking = now
-	}
-
-	return turn
-}
-
-// BlockingSince returns the earliest time at which one of the loop iterations in turns began to block a request, or 0
-// if none is blocking. The result is the start time to pass to JudgeWrites.
-func BlockingSince(turns []Turn) int64 {
-	since := int64(0)
-	for _, turn := range turns {
-		if turn.Blocking > 0 && (since == 0 || turn.Blocking < since) {
-			since = turn.Blocking
-		}
-	}
-
-	return since
-}
-
 // Intervals of the write latency check, in ns.
 const (
 	comparisonTakes = 50 * base.Millisecond // a stall is reported this long before SlowAfter, to compare disks
@@ -126,7 +95,8 @@ const (
 // is faster (rule R29). write is when the oldest write in flight began, or 0 if there is none. outrunAt is when a
 // neighbour last reported that its disk is faster, or 0 if none has.
 func JudgeWrites(p Tracker, write, outrunAt, now int64) Tracker {
-	if p.Write > 0 && p.Write < write && write < p.LookedAt { // this write was in flight beside the previous one
+	// If this write was in flight beside the previous one, it has already waited for a part of that one's time.
+	if p.Write > 0 && p.Write < write && write < p.LookedAt {
 		p.Waited = max(0, p.Waited-(write-p.Write))
 		p.Write = write
 	}
@@ -144,10 +114,11 @@ func JudgeWrites(p Tracker, write, outrunAt, now int64) Tracker {
 	awaitsNext := now < next || (write > 0 && write < next)
 	unproven := outrun && p.State == Slow && awaitsNext
 
+	stalledAfter := max(p.SlowAfter-comparisonTakes, p.SlowAfter/4)
 	switch {
 	case slow, unproven:
 		p.State = Slow
-	case write > 0 && p.Waited > max(p.SlowAfter-comparisonTakes, p.SlowAfter/4):
+	case write > 0 && p.Waited > stalledAfter:
 		p.State = Stalled
 	default:
 		p.State = Healthy

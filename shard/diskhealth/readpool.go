@@ -30,8 +30,12 @@ func AdmitRead(p ReadPool, until, now int64) bool {
 	}
 
 	ahead := int64(p.Busy + p.Waiting + 1 - p.Places) // reads that must finish before the new one can begin
+	if ahead <= 0 {
+		return true
+	}
+	wait := takes * ahead / int64(p.Places)
 
-	return ahead <= 0 || p.Waiting < maxQueuedReads && takes*ahead/int64(p.Places) <= until-now
+	return p.Waiting < maxQueuedReads && wait <= until-now
 }
 
 // NoteRead records the duration of a completed read, in ns.

@@ -7,10 +7,9 @@ import (
 )
 
 const (
-	// A lag is a multiple of the measured delay. A silence can span two delays, and the next may be twice as long. A sync
-	// first waits for the one in flight, and one more is to spare.
-	delaysPerMessage = 4
-	delaysPerSync    = 3
+	// A lag is a multiple of the measured delay.
+	delaysPerMessage = 4 // a silence can span two delays, and the next ones may be twice as long
+	delaysPerSync    = 3 // a sync first waits for the one in flight, and one more is to spare
 
 	// A delay that is not repeated within repeatsWithin was a fault, and the next fault must be found just as fast.
 	repeatsWithin = int64(time.Second)
@@ -23,7 +22,7 @@ const (
 
 // Delays holds the recent delays of the messages between two nodes.
 type Delays struct {
-	Longest  Peak
+	Longest  Peak // the longest, even if it has occurred only once
 	Repeated Peak // the longest of which there have been two
 }
 
@@ -32,7 +31,7 @@ type Delays struct {
 func NoteDelay(d Delays, delay, began, now int64) Delays {
 	switch since := began - d.Longest.From; {
 	case since > repeatsWithin:
-		d.Longest = d.Repeated
+		d.Longest = d.Repeated // the longest was not repeated in time, so forget it
 	case since >= 0:
 		d.Repeated = Raise(d.Repeated, min(delay, Of(d.Longest, began)), now)
 	}
@@ -44,7 +43,8 @@ func NoteDelay(d Delays, delay, began, now int64) Delays {
 // ForMessage returns the time to allow for a message, given how late the recent ones were.
 func ForMessage(delay int64) int64 { return delaysPerMessage * delay }
 
-// NoteSync returns the peak of a disk's syncs after one has finished. So a disk that hangs is no reason to wait longer.
+// NoteSync returns the peak of a disk's syncs after one has finished. A sync in flight does not count, so a disk that
+// hangs is no reason to wait longer.
 func NoteSync(p Peak, took, now int64) Peak {
 	left := Of(p, now)
 	if hasRecovered := took < left/4; hasRecovered && p.Until > now+recoveredWithin {
@@ -72,5 +72,7 @@ func NotePause(p Pause, last, now int64) Pause {
 // Silence returns the time since another node was heard, without this process's latest pause, during which its messages
 // may have queued here. Earlier pauses are part of Lag.Message, and subtracting them too would multiply the two.
 func Silence(p Pause, heardAt, now int64) int64 {
-	return now - heardAt - min(max(p.End-heardAt, 0), p.Length)
+	paused := min(max(p.End-heardAt, 0), p.Length) // the part of the pause that came after heardAt
+
+	return now - heardAt - paused
 }

@@ -33,7 +33,10 @@ func MayStart(s State, exclusive bool, now int64) bool {
 		return true
 	}
 
-	return !exclusive && !s.exclusive && s.InFlight < MaxWrites && s.pacedTo-now < burst
+	mayOverlap := !exclusive && !s.exclusive
+	withinPace := s.pacedTo-now < burst
+
+	return mayOverlap && s.InFlight < MaxWrites && withinPace
 }
 
 // Start records the start of a write that MayStart has allowed.
@@ -49,6 +52,7 @@ func Start(s State, exclusive bool, now int64) State {
 // how many of the oldest writes now count as stored. None does before all earlier ones, because recovery ends the log
 // at the first gap.
 func Finish(s State, place int, took int64) (_ State, stored int) {
+	// A step down is three times a step up, so the estimate settles where a quarter of the writes are faster.
 	const step = interval / 64
 	if took > s.typical {
 		s.typical = min(s.typical+step, 2*interval)
@@ -56,7 +60,9 @@ func Finish(s State, place int, took int64) (_ State, stored int) {
 		s.typical -= 3 * step
 	}
 
-	for s.finished |= 1 << place; s.finished&1 == 1; s.finished >>= 1 {
+	s.finished |= 1 << place
+	for s.finished&1 == 1 { // the oldest has finished
+		s.finished >>= 1
 		stored++
 	}
 	s.InFlight -= stored

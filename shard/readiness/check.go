@@ -8,12 +8,24 @@ type Check struct {
 	Reason string `json:"reason,omitempty"`
 }
 
+// The names of the checks, and what each one confirms. They appear in JSON.
+const (
+	dataCheck    = "data"    // a node has opened its data
+	viewsCheck   = "views"   // a node is a member, and knows who leads the shards
+	diskCheck    = "disk"    // a node's disk works
+	shardsCheck  = "shards"  // a node serves some shard, or a gateway reaches the leader of each
+	copiesCheck  = "copies"  // none of a node's replicas needs an operator
+	peersCheck   = "peers"   // no handshake has failed
+	clusterCheck = "cluster" // a gateway knows which cluster it serves
+	nodesCheck   = "nodes"   // a gateway reaches all nodes, and their checks pass
+)
+
 // Ready reports whether all required checks pass. The checks "peers", "copies" and "nodes" are only warnings: a
 // rejected peer, an unrepairable replica or another node's failing check does not stop this process from serving other
 // shards.
 func Ready(checks []Check) bool {
 	for _, c := range checks {
-		warning := c.Name == "peers" || c.Name == "copies" || c.Name == "nodes"
+		warning := c.Name == peersCheck || c.Name == copiesCheck || c.Name == nodesCheck
 		if c.Reason != "" && !warning {
 			return false
 		}
@@ -25,5 +37,5 @@ func Ready(checks []Check) bool {
 // AwaitsOperator reports whether a node needs an operator's decision, because it has corrupt replicas that cannot be
 // rebuilt or backups that cannot take over.
 func AwaitsOperator(checks []Check) bool {
-	return slices.ContainsFunc(checks, func(c Check) bool { return c.Name == "copies" && c.Reason != "" })
+	return slices.ContainsFunc(checks, func(c Check) bool { return c.Name == copiesCheck && c.Reason != "" })
 }

@@ -38,10 +38,10 @@ func GatewayChecks(p GatewayStatus, names []string, leaderless int) []Check {
 	}
 
 	return []Check{
-		{Name: "cluster", Reason: p.Unknown},
-		{Name: "shards", Reason: shards},
-		{Name: "peers", Reason: strings.Join(rejected, "; ")},
-		{Name: "nodes", Reason: strings.Join(failing, "; ")},
+		{Name: clusterCheck, Reason: p.Unknown},
+		{Name: shardsCheck, Reason: shards},
+		{Name: peersCheck, Reason: strings.Join(rejected, "; ")},
+		{Name: nodesCheck, Reason: strings.Join(failing, "; ")},
 	}
 }
 
@@ -54,13 +54,13 @@ func GatewayUseful(p GatewayStatus, checks []Check) bool {
 		return true
 	}
 
-	others := slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Name == "shards" })
+	others := slices.DeleteFunc(slices.Clone(checks), func(c Check) bool { return c.Name == shardsCheck })
 	if !Ready(others) {
 		return false
 	}
 
 	for node, up := range p.Up {
-		if up && !FailsCheck(p.Lacks[node], "data") && !FailsCheck(p.Lacks[node], "shards") {
+		if up && !FailsCheck(p.Lacks[node], dataCheck) && !FailsCheck(p.Lacks[node], shardsCheck) {
 			return true
 		}
 	}
@@ -72,7 +72,7 @@ func GatewayUseful(p GatewayStatus, checks []Check) bool {
 func Serving(p GatewayStatus) []bool {
 	serving := make([]bool, len(p.Up))
 	for node, up := range p.Up {
-		serving[node] = up && !FailsCheck(p.Lacks[node], "data") && !FailsCheck(p.Lacks[node], "shards")
+		serving[node] = up && !FailsCheck(p.Lacks[node], dataCheck) && !FailsCheck(p.Lacks[node], shardsCheck)
 	}
 
 	return serving

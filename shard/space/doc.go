@@ -4,6 +4,7 @@
 //	wal.go      the size of WAL segments, and when they are flushed and pruned
 //	tables.go   when flushed files are compacted
 //	garbage.go  when deleted and overwritten users are compacted away
+//	sample.go   the same, if only a sample can tell
 //	purge.go    when deleted data is erased from all files
 //	room.go     what yields on a full disk
 //	events.go   the space of retained events

@@ -15,19 +15,6 @@ const (
 	// min time between two samples of a shard (see Sample).
 	ReclaimEvery = 20 * base.Second
 
-	// SampleUsers is the min number of live users in a sample. A sample reads whole buckets, which are representative
-	// because users are assigned to them by hash. The first users of a bucket would not be representative, because they
-	// have similar ids.
-	SampleUsers = 1000
-
-	// SampleRun is how many live users a sample reads at the start of each bucket that it does not read in full. The
-	// purpose is to find long runs of deleted entries.
-	SampleRun = 4
-
-	// HollowGap is how many dead entries between two live users make a bucket count as hollow, that is, slow to scan. A
-	// deleted user leaves two dead entries: its value and a tombstone.
-	HollowGap = 64
-
 	// toleratedDeletes is the number of tombstones, over all shards, that is too small to be worth a compaction,
 	// however few users there are. Listing one page may have to skip all those tombstones, at about 0.3 µs each.
 	toleratedDeletes = 12000
@@ -36,6 +23,11 @@ const (
 	// shard is. It takes at least minDeletes deletes to produce that much.
 	toleratedBytes = 256 << 10
 	minDeletes     = toleratedBytes / base.MaxText
+
+	// A compaction is worthwhile once there is a tombstone for every usersPerDelete live users, or once one in
+	// bytesPerDead bytes is dead.
+	usersPerDelete = 4
+	bytesPerDead   = 3
 )
 
 // Garbage holds the counts from which a node estimates how much deleted data a replica has, without scanning it.
@@ -65,7 +57,8 @@ func Superseded(lsn, users uint64) uint64 { return lsn - min(lsn, users) }
 func SettledOverwrites(o Overwriting, superseded, bytes uint64, now int64) (Overwriting, uint64) {
 	o.Compacted = min(o.Compacted, superseded)
 	if bytes != o.Bytes {
-		o.Bytes, o.ChangedAt = bytes, now
+		o.Bytes = bytes
+		o.ChangedAt = now
 	}
 	if now-o.ChangedAt < ReclaimEvery {
 		return o, 0
@@ -74,24 +67,12 @@ func SettledOverwrites(o Overwriting, superseded, bytes uint64, now int64) (Over
 	return o, superseded - o.Compacted
 }
 
-// BucketRange is the buckets from First to Last, both included.
-type BucketRange struct{ First, Last byte }
-
-// AllBuckets returns the range of a whole shard.
-func AllBuckets() BucketRange { return BucketRange{0, 255} }
-
-// Sample is the result of reading some live users of each bucket.
-type Sample struct {
-	Users, Bytes uint64 // number of users in the buckets read in full, and the total size of their keys and values
-	Hollow       []byte // the buckets in which a run of HollowGap dead entries was found, in order
-}
-
 // Reclaiming is what a node remembers about one replica between two checks of its garbage. Times are in ns.
 type Reclaiming struct {
 	Deletes   uint64 // number of tombstones at the last check
 	Sampled   uint64 // number of tombstones and overwrites at the last sample
-	SampledAt int64
-	BusySince int64 // time of the first of the consecutive checks that found new tombstones; 0 if the last found none
+	SampledAt int64  // time of the last sample; 0 if there was none
+	BusySince int64  // time of the first of the consecutive checks that found new tombstones; 0 if the last found none
 }
 
 // ReclaimAction is what to do about a replica's garbage.
@@ -113,61 +94,28 @@ func NextReclaim(r Reclaiming, g Garbage, shards int, now int64) (Reclaiming, Re
 		r.BusySince = now
 	}
 	r.Deletes = g.Deletes
-	r.Sampled = min(r.Sampled, g.Deletes+g.Overwrites)
+	deadEntries := g.Deletes + g.Overwrites
+	r.Sampled = min(r.Sampled, deadEntries) // a compaction may have removed some
 
 	if r.BusySince > 0 && now-r.BusySince < ReclaimEvery {
 		return r, KeepGarbage
 	}
 
-	if g.Refilled || g.Deletes >= deletesFloor(shards) && 4*g.Deletes >= g.Users {
+	if g.Refilled || hasManyDeletes(g.Deletes, g.Users, shards) {
 		return Reclaiming{SampledAt: r.SampledAt}, CompactShard
 	}
 
-	if g.Deletes+g.Overwrites < r.Sampled+minDeletes || r.SampledAt > 0 && now-r.SampledAt < ReclaimEvery {
+	// A sample costs reads, so take one only if it may show something new.
+	littleNew := deadEntries < r.Sampled+minDeletes
+	sampledLately := r.SampledAt > 0 && now-r.SampledAt < ReclaimEvery
+	if littleNew || sampledLately {
 		return r, KeepGarbage
 	}
 
-	r.Sampled = g.Deletes + g.Overwrites
+	r.Sampled = deadEntries
 	r.SampledAt = now
 
 	return r, SampleShard
-}
-
-// ReclaimSampled decides from a sample whether to compact a shard, and which buckets. It is used when only a small
-// share of the shard's users is deleted. Compaction is then worthwhile only if a third of its data is dead all the
-// same, because of overwrites or large deleted users, or if the deleted users were adjacent in key order.
-func ReclaimSampled(g Garbage, s Sample, shards int) (buckets BucketRange, due bool) {
-	if dead := deadBytes(g, s); dead >= toleratedBytes && 3*dead >= g.Bytes {
-		return AllBuckets(), true
-	}
-
-	hollow := uint64(len(s.Hollow))
-	if hollow > 0 && g.Deletes >= deletesFloor(shards) && 4*g.Deletes >= g.Users*hollow/256 {
-		return BucketRange{s.Hollow[0], s.Hollow[hollow-1]}, true
-	}
-
-	return BucketRange{}, false
-}
-
-// Unexplained returns the bytes of a shard that its live users do not account for, by a sample. Just after a
-// compaction, that is the sample's error.
-func Unexplained(g Garbage, s Sample) uint64 {
-	return g.Bytes - min(g.Bytes, g.Users*s.Bytes/max(1, s.Users))
-}
-
-// deadBytes estimates a shard's garbage. A sample can miss a few large live users and so overestimate it, so the result
-// is limited to what the deletes and overwrites can account for.
-func deadBytes(g Garbage, s Sample) uint64 {
-	return min(Unexplained(g, s), (g.Deletes+g.Overwrites)*base.MaxText)
-}
-
-// ReclaimAtRest reports whether to compact a shard for less garbage than ReclaimSampled asks, because its load does not
-// explain it. bias is what stayed Unexplained after the last such compaction, and must not cause another.
-func ReclaimAtRest(g Garbage, s Sample, l Load, bias uint64) bool {
-	tolerated := max(toleratedBytes, 2*g.Bytes/UntidyShare) + untidyAllowance(l, g.Bytes)
-	g.Bytes -= min(g.Bytes, bias)
-
-	return deadBytes(g, s) >= tolerated
 }
 
 // WithoutSuffix adjusts the garbage estimate of a column family that has a witness's suffix, so that the suffix's
@@ -188,8 +136,11 @@ func WithoutReservations(g Garbage, n, bytes uint64) Garbage {
 	return g
 }
 
-// deletesFloor returns one shard's share of toleratedDeletes.
-func deletesFloor(shards int) uint64 { return uint64(toleratedDeletes / shards) }
+// hasManyDeletes reports whether the tombstones among some live users of a shard are worth a compaction. They must also
+// reach the shard's share of toleratedDeletes.
+func hasManyDeletes(deletes, users uint64, shards int) bool {
+	return deletes >= uint64(toleratedDeletes/shards) && usersPerDelete*deletes >= users
+}
 
 // CompactionRoom returns how many free bytes are needed to compact a replica whose files take fileBytes. The new files
 // exist beside the old ones for a while. They omit deleted users, so the more users are deleted, the less room is
@@ -197,5 +148,5 @@ func deletesFloor(shards int) uint64 { return uint64(toleratedDeletes / shards) 
 func CompactionRoom(g Garbage, fileBytes uint64) uint64 {
 	liveShare := float64(g.Users+1) / float64(g.Users+g.Deletes+1)
 
-	return uint64(float64(fileBytes) * min(1, 2*liveShare))
+	return uint64(float64(fileBytes) * min(1, 2*liveShare)) // twice, because the live users may be the larger ones
 }

@@ -29,9 +29,10 @@ func Limit(nodes, shards int, json, writes, written uint64) uint64 {
 		return limit
 	}
 
-	prepared := uint64(nodes) * 2 * MaxSegmentBytes // the current segment and the spare
+	segments := uint64(nodes) * 2 * MaxSegmentBytes // each node's current segment and its spare
+	recent := replicas * (writes*writeBytes + writeCopies*written)
 
-	return limit + prepared + replicas*(writes*writeBytes+writeCopies*written)
+	return limit + segments + recent
 }
 
 // untidyAllowance returns how many bytes of a shard of total bytes may await a compaction because of its load. It is
@@ -39,5 +40,8 @@ func Limit(nodes, shards int, json, writes, written uint64) uint64 {
 func untidyAllowance(l Load, total uint64) uint64 {
 	const periods = RecentFor / LoadPeriod
 
-	return l.Writes * (writeBytes/2 + periods*(writeCopies-1)*total/max(l.Records, 1))
+	// A write may leave a user of average size in each copy but the WAL's, and such writes gather over several periods.
+	inTables := periods * (writeCopies - 1) * total / max(l.Records, 1)
+
+	return l.Writes * (writeBytes/2 + inTables)
 }

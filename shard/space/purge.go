@@ -26,10 +26,14 @@ type PurgeSchedule struct {
 // case the backup returns: a purge deletes the WAL that a catch-up would read, so the backup would need a snapshot. The
 // last eighth is left for the purge itself, and for a few retries.
 func PurgeDue(s PurgeSchedule) bool {
+	retryAfter := s.Within / 32
+
 	switch {
-	case s.Within == 0, s.Failed && s.SinceFailed < s.Within/32:
+	case s.Within == 0:
 		return false
-	case s.SinceLast < 0:
+	case s.Failed && s.SinceFailed < retryAfter: // even if it is overdue, or a failing purge would run without a break
+		return false
+	case s.SinceLast < 0: // the time since the last purge is unknown, so it may be too long
 		return true
 	case s.InSync:
 		return s.SinceLast >= s.Within/4*3
@@ -40,11 +44,9 @@ func PurgeDue(s PurgeSchedule) bool {
 
 // CheckPurgeID returns an error unless id can name a purge: 1 to 64 letters, digits, hyphens and underscores.
 func CheckPurgeID(id string) error {
-	isOther := func(c rune) bool {
-		return !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_')
-	}
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 
-	if id == "" || len(id) > 64 || strings.ContainsFunc(id, isOther) {
+	if id == "" || len(id) > 64 || strings.Trim(id, allowed) != "" {
 		return errors.New("invalid purge id: expected 1 to 64 letters, digits, - and _")
 	}
 

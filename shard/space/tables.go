@@ -11,9 +11,12 @@ const UsualFlushes = 4
 // Flushes that are small for their shard may pile up for twice as long, which halves the compactions. The old versions
 // that they replace then take at most a third of the shard, less than the usual number of large flushes can.
 func FlushesPerCompaction(files, flushed, total uint64) int {
-	const patient = 2 * UsualFlushes
-	if 3*patient*flushed <= files*(total-min(flushed, total)) {
-		return patient
+	const doubled = 2 * UsualFlushes
+
+	// This is doubled*(flushed/files) <= compacted/3, without the divisions.
+	compacted := total - min(flushed, total)
+	if 3*doubled*flushed <= files*compacted {
+		return doubled
 	}
 
 	return UsualFlushes
@@ -44,26 +47,35 @@ type Load struct {
 // its flushed files exceed what its load explains, which keeps it within Limit. Both are optional, and need Room.
 func FlushesUnderLoad(l Load, files, flushed, total uint64, room int64) int {
 	usual := FlushesPerCompaction(files, flushed, total)
+	isBehind := flushed >= max(toleratedBytes, total/UntidyShare)+untidyAllowance(l, total)
+	isBusy := l.Writes*busyShare > l.Records && files > 0
 
 	switch {
 	case room < int64(total):
-	case flushed >= max(toleratedBytes, total/UntidyShare)+untidyAllowance(l, total):
+		return usual
+	case isBehind:
 		return 1
-	case l.Writes*busyShare > l.Records && files > 0:
-		replacedPerFlush := flushed / files * (l.Writes - min(l.Writes, l.Added)) / l.Writes
-		compacted := total - min(flushed, total)
-		for n := MaxFlushes; n > usual; n -= UsualFlushes {
-			if uint64(n)*replacedPerFlush <= max(compacted/2, toleratedBytes) {
-				return n
-			}
+	case !isBusy:
+		return usual
+	}
+
+	// Old versions that are half as large as the compacted files take a third of the shard.
+	compacted := total - min(flushed, total)
+	tolerated := max(compacted/2, toleratedBytes)
+	replacing := l.Writes - min(l.Writes, l.Added)
+	replacedPerFlush := flushed / files * replacing / l.Writes
+	for n := MaxFlushes; n > usual; n -= UsualFlushes {
+		if uint64(n)*replacedPerFlush <= tolerated {
+			return n
 		}
 	}
 
 	return usual
 }
 
-// CompactsAtRest reports whether the node itself must compact a shard, given the arguments of FlushesUnderLoad. In a
-// small shard every file counts. And RocksDB would move a shard's only file down without compressing it.
+// CompactsAtRest reports whether the node itself must compact a shard, given the arguments of FlushesUnderLoad. There
+// are two such cases. In a small, idle shard, each further file is a large part of its size. And if a shard has only
+// one file, RocksDB would move it to the next level without compressing it.
 func CompactsAtRest(l Load, files, flushed, total uint64, room int64) bool {
 	small := l.Writes == 0 && total <= smallShard
 	single := files == 1 && flushed == total && flushed > untidyAllowance(l, total)

@@ -32,7 +32,7 @@ const (
 func NextSegmentBytes(current, filled, took int64) int64 {
 	size := min(filled*segmentSpan/max(took, 1), segmentGrowth*current, MaxSegmentBytes)
 
-	return 1 << (bits.Len64(uint64(max(size, MinSegmentBytes))) - 1)
+	return 1 << (bits.Len64(uint64(max(size, MinSegmentBytes))) - 1) // rounds down to a power of two
 }
 
 // LeastSegmentBytes returns the least size of the segment that follows a full one, idle ns after a user's last write.
@@ -45,8 +45,9 @@ func LeastSegmentBytes(idle int64) int64 {
 	return lightSegmentBytes
 }
 
-// EndsSegmentEarly reports whether to replace a segment of the given age in ns by the smallest one, before it is full,
-// if LogIsOversized. Only a new segment's header lets the WAL be pruned up to a flush.
+// EndsSegmentEarly reports whether an oversized WAL (see LogIsOversized) should replace its current segment by the
+// smallest one, before it is full. age is that of the segment in ns, and flushedSince means that RocksDB was flushed
+// since it began. The WAL can be pruned up to a flush only once the header of a new segment has recorded it.
 func EndsSegmentEarly(age int64, flushedSince bool) bool { return flushedSince && age >= FlushIdle }
 
 // LogIsOversized reports whether the WAL must shrink to stay within Limit, because writes have stopped or slowed
@@ -62,7 +63,9 @@ func LogIsOversized(idle, overhead int64) bool {
 // Every few flushes of a shard start a compaction that rewrites its first level, which for all but the largest shards
 // is the whole shard. So a larger store flushes less often, which keeps the compaction cost per write from growing.
 func NeedsFlush(bytes, stored, idle int64) bool {
-	return bytes >= min(max(FlushBytes, stored/3), MaxFlushBytes) || bytes > 0 && idle >= FlushIdle
+	threshold := min(max(FlushBytes, stored/3), MaxFlushBytes)
+
+	return bytes >= threshold || (bytes > 0 && idle >= FlushIdle)
 }
 
 // FlushFreesLog reports whether to flush under writes that are too light for NeedsFlush. age is that of the oldest
