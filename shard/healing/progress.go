@@ -19,17 +19,21 @@ type Progress struct {
 
 // ProgressOf returns the progress of a leader that has the given number of records.
 func ProgressOf(r *replica.State, records, lag uint64) Progress {
-	p := Progress{Intact: r.Damage.Reason == "" && r.Scrub.Dispute == "" && !r.Restarted, Lag: lag}
-	p.Sent = min(1, float64(r.Repair.Users)/float64(max(1, records)))
-	p.Blocked = !p.Intact || (r.Learner != nil && replica.LearnerBlocked(r) != "")
+	intact := r.Damage.Reason == "" && r.Scrub.Dispute == "" && !r.Restarted
 
-	return p
+	return Progress{
+		Intact:  intact,
+		Blocked: !intact || (r.Learner != nil && replica.LearnerBlocked(r) != ""),
+		Lag:     lag,
+		Sent:    min(1, float64(r.Repair.Users)/float64(max(1, records))),
+	}
 }
 
 // watchMoves advances the timers for Blocked.
 func watchMoves(w *Watch, state *views.State, progress []Progress, timing Timing, elapsed int64) {
 	t := &state.Topology
 	for s, v := range state.Views {
+		// A shard is blocked if a node that its move or its repair needs does not play its part.
 		blocked := w.Silent[v.Leader] > 0 || (progress != nil && progress[s].Blocked)
 		m, moves := shard.NextMove(t, v, s)
 		if moves {
@@ -41,19 +45,20 @@ func watchMoves(w *Watch, state *views.State, progress []Progress, timing Timing
 		}
 
 		timers := &w.shards[s]
-		timers.rests = max(0, timers.rests-elapsed)
+		timers.retryIn = max(0, timers.retryIn-elapsed)
 		if blocked {
 			timers.blocked = min(timing.Brief, timers.blocked+elapsed)
 		} else {
 			timers.blocked = max(0, timers.blocked-elapsed)
 		}
 
-		// Only a learner shows whether its node accepts the shard, and each one costs an epoch.
+		// Only a learner shows whether its node accepts the shard, and each one costs an epoch. So a shard that was
+		// blocked with a learner waits before it gets another.
 		learns := t.Learners[s] != shard.NoNode
 		if learns && timers.blocked == timing.Brief {
-			timers.rests = timing.Back / 2
+			timers.retryIn = timing.Back / 2
 		} else if !moves || (learns && timers.blocked == 0) {
-			timers.rests = 0
+			timers.retryIn = 0
 		}
 	}
 }
@@ -61,7 +66,7 @@ func watchMoves(w *Watch, state *views.State, progress []Progress, timing Timing
 // Blocked returns the shards that must not hold up the moves of the others; see views.Event.
 func Blocked(w *Watch, shards int, timing Timing) (blocked []int) {
 	for s, timers := range w.shards[:shards] {
-		if timers.blocked == timing.Brief || timers.rests > 0 {
+		if timers.blocked == timing.Brief || timers.retryIn > 0 {
 			blocked = append(blocked, s)
 		}
 	}

@@ -1,11 +1,7 @@
-// Package healing decides when the replicas of a dead or sick node are rebuilt on the other nodes, and when it gets
-// them back (rules R97, R98). The planner of package views then moves them, as in a drain. This package also tells the
-// planner which shards are blocked (rule R39).
 package healing
 
 import (
 	"slices"
-	"time"
 
 	"tandem/shard"
 	"tandem/shard/views"
@@ -20,19 +16,24 @@ type Watch struct {
 	shards [shard.MaxShards]shardWatch
 }
 
+// nodeWatch tracks whether a node keeps its replicas in sync. One that responds but cannot do that is called sick.
 type nodeWatch struct {
-	lagging  int64  // time with a replica out of sync, less the time without
-	stalled  int64  // surveyed time out of sync since its repair last advanced
-	leastLag uint64 // the fewest writes that it has lacked, plus 1; 0 if unknown
-	out      bool   // it is out of the ring
-	ailing   bool   // it has been out of sync for much longer than it has been silent
-	sickness int    // how often it has lately left the ring without being dead
+	lagging int64 // time with a replica out of sync, less the time without
+	stalled int64 // surveyed time out of sync since its repair last advanced
+
+	leastLag uint64 // the fewest writes that it has lacked, if lagKnown
+	lagKnown bool
+
+	out      bool // it is out of the ring
+	ailing   bool // it has been out of sync for much longer than it has been silent
+	sickness int  // how often it has lately left the ring without being dead
 }
 
+// shardWatch tracks whether a shard's repair and its move get anywhere.
 type shardWatch struct {
 	mostSent float64 // the highest Progress.Sent
-	blocked  int64   // time for which it was blocked, less the time for which it was not
-	rests    int64   // time until a move that was blocked is worth another try
+	blocked  int64   // time for which it was blocked, less the time for which it was not; at most Timing.Brief
+	retryIn  int64   // time until a move that was blocked is worth another try
 }
 
 // maxDoublings limits the wait of a node that keeps falling sick to 64 times Timing.Back.
@@ -54,10 +55,12 @@ func Observe(w Watch, heard []bool, elapsed int64) Watch {
 	return w
 }
 
-// ObserveReplicas follows each call of Observe with a majority. progress is by shard, and nil without a survey.
+// ObserveReplicas advances the timers that depend on the views. Call it after each call of Observe with a majority.
+// progress is by shard, and nil without a survey.
 func ObserveReplicas(w *Watch, state *views.State, progress []Progress, timing Timing, elapsed int64) {
 	ring := shard.Unhealed(state.Topology).Ring
 	lags := laggards(w, state.Views, progress)
+
 	unwell := 0
 	for _, node := range ring {
 		if lags[node] || w.Silent[node] > 0 {
@@ -84,13 +87,15 @@ func ObserveReplicas(w *Watch, state *views.State, progress []Progress, timing T
 			n.stalled = 0
 		}
 
+		// Count each time that it leaves the ring for being sick. It is forgiven after twice the longest wait.
 		out := !slices.Contains(state.Topology.Ring, node)
 		if out && !n.out && n.ailing {
 			n.sickness = min(n.sickness+1, maxDoublings)
 		} else if w.Present[node] > 2*timing.Back<<maxDoublings {
 			n.sickness = 0
 		}
-		n.out, n.ailing = out, w.Silent[node] < n.lagging/2
+		n.out = out
+		n.ailing = w.Silent[node] < n.lagging/2
 	}
 
 	watchMoves(w, state, progress, timing, elapsed)
@@ -121,27 +126,39 @@ func laggards(w *Watch, all []shard.View, progress []Progress) (lags [shard.MaxN
 // keeps starting over does not advance.
 func advances(w *Watch, all []shard.View, node int, progress []Progress, timing Timing) bool {
 	n := &w.nodes[node]
-	forgets := n.lagging == 0 || w.Silent[node] >= timing.Stall
-	lag := uint64(1)
-	for s, v := range all {
-		switch {
-		case v.Backup != node:
-			continue
-		case forgets:
-			n.leastLag, w.shards[s].mostSent = 0, 0
-		case progress != nil && !v.InSync:
-			lag += progress[s].Lag
-			if progress[s].Sent > w.shards[s].mostSent { // the lag grows during a snapshot
-				n.leastLag, w.shards[s].mostSent = 0, progress[s].Sent
+
+	// Once a node has caught up, or has long been silent, its next repair is judged afresh.
+	if n.lagging == 0 || w.Silent[node] >= timing.Stall {
+		for s, v := range all {
+			if v.Backup == node {
+				n.lagKnown = false
+				w.shards[s].mostSent = 0
 			}
 		}
-	}
-
-	measured := !forgets && progress != nil && w.Silent[node] == 0
-	if !measured || (n.leastLag > 0 && lag >= n.leastLag) {
 		return false
 	}
+	if progress == nil {
+		return false
+	}
+
+	var lag uint64
+	for s, v := range all {
+		if v.Backup != node || v.InSync {
+			continue
+		}
+
+		lag += progress[s].Lag
+		if progress[s].Sent > w.shards[s].mostSent { // a snapshot advances although the lag grows meanwhile
+			n.lagKnown = false
+			w.shards[s].mostSent = progress[s].Sent
+		}
+	}
+	if w.Silent[node] > 0 || (n.lagKnown && lag >= n.leastLag) {
+		return false
+	}
+
 	n.leastLag = lag
+	n.lagKnown = true
 
 	return true
 }
@@ -154,26 +171,4 @@ func IsSick(w *Watch, node int, timing Timing) bool {
 	}
 
 	return w.Present[node] == 0 && n.stalled >= timing.Brief
-}
-
-// Timing says how long healing waits, in ns.
-type Timing struct {
-	After   int64 // for a node that is silent or out of sync; space.Forever turns healing off
-	Alone   int64 // at most, if one of its shards is on one disk
-	Pressed int64 // at most, if a witness is about to give up; it outlasts a restart
-	Back    int64 // before a node that has returned gets its share
-	Stall   int64 // at least, after a repair has last advanced
-	Brief   int64 // before a replica that is out of sync, or a shard that is blocked, gets any attention
-}
-
-// TimingOf returns the timing for a value of --heal-after.
-func TimingOf(after int64) Timing {
-	return Timing{
-		After:   after,
-		Alone:   int64(2 * time.Minute),
-		Pressed: int64(5 * time.Second),
-		Back:    min(after, int64(10*time.Minute)),
-		Stall:   min(after, int64(time.Minute)),
-		Brief:   min(after/2, int64(5*time.Second)),
-	}
 }

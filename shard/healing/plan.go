@@ -6,90 +6,8 @@ import (
 
 	"tandem/internal/capability"
 	"tandem/shard"
-	"tandem/shard/space"
 	"tandem/shard/views"
 )
-
-// Wish is what the time that has passed calls for.
-type Wish struct {
-	Without []int // the nodes that should have no replicas, in ring order
-
-	// Left has, by node, the ns until a dead or sick node joins Without, or until one that has returned leaves it.
-	Left map[int]int64
-}
-
-// Wanted returns which nodes should have no replicas. The state's topology must be filled in, even if the nodes have
-// never changed. pressed lists the shards whose witness is about to give up, or has.
-func Wanted(state *views.State, w *Watch, timing Timing, pressed []int) Wish {
-	t := &state.Topology
-	wish := Wish{Left: map[int]int64{}}
-	newlyDead := false
-
-	for _, node := range shard.Unhealed(*t).Ring {
-		n, inRing := &w.nodes[node], slices.Contains(t.Ring, node)
-		limit := patience(state.Views, node, timing, pressed)
-		left := max(limit-n.lagging, timing.Stall-n.stalled)
-		if w.Silent[node] > 0 {
-			left = min(left, limit-w.Silent[node])
-		}
-
-		// Without replicas, a sick node looks well. So it waits twice as long each time.
-		switch back := timing.Back << n.sickness; {
-		case !inRing && w.Present[node] < back:
-			wish.Without = append(wish.Without, node)
-			if w.Present[node] > 0 {
-				wish.Left[node] = back - w.Present[node]
-			}
-		case w.Present[node] > 0 || timing.After == space.Forever:
-			continue
-		case left > 0:
-			wish.Left[node] = left
-		default:
-			wish.Without = append(wish.Without, node)
-			newlyDead = true
-		}
-	}
-
-	if newlyDead { // a node that has returned is needed now, but one that was sick is the last resort
-		tooFew := 2*len(wish.Without) >= len(shard.Unhealed(*t).Ring)
-		wish.Without = slices.DeleteFunc(wish.Without, func(node int) bool {
-			return w.Present[node] > 0 && (w.nodes[node].sickness == 0 || tooFew)
-		})
-	}
-
-	return wish
-}
-
-// MayChange reports whether a survey of the nodes could affect Wanted, Plan or Blocked.
-func MayChange(state *views.State, w *Watch, timing Timing) bool {
-	t := &state.Topology
-	unsettled := slices.ContainsFunc(state.Views, func(v shard.View) bool { return !v.InSync })
-	if t.Operation.Kind != shard.NoOperation && (unsettled || len(shard.Moves(t, state.Views)) > 0) {
-		return true
-	}
-
-	return slices.ContainsFunc(shard.Unhealed(*t).Ring, func(node int) bool {
-		if !slices.Contains(t.Ring, node) {
-			return w.Present[node] >= timing.Back<<w.nodes[node].sickness
-		}
-		return timing.After != space.Forever && max(w.Silent[node], w.nodes[node].lagging) >= timing.Brief
-	})
-}
-
-// patience returns how long a node may be silent or out of sync.
-func patience(all []shard.View, node int, timing Timing, pressed []int) int64 {
-	limit := timing.After
-	for s, v := range all {
-		if v.Backup == node && shard.Alone(v) {
-			limit = min(limit, timing.Alone)
-		}
-		if v.Backup == node && !v.InSync && slices.Contains(pressed, s) {
-			limit = min(limit, timing.Pressed)
-		}
-	}
-
-	return limit
-}
 
 // Survey is what the nodes have reported.
 type Survey struct {
@@ -106,9 +24,11 @@ func Plan(state *views.State, wish Wish, survey Survey) (_ *shard.Topology, wait
 	ring := slices.DeleteFunc(slices.Clone(whole), unwanted)
 	sameNodes := len(ring) == len(t.Ring) && !slices.ContainsFunc(t.Ring, unwanted)
 
-	var open []int // the shards to place
+	// If the nodes of the ring change, all shards must be placed. Otherwise, only those that had no room earlier.
+	var open []int
 	for s, v := range state.Views {
-		if !sameNodes || (!v.InSync && slices.ContainsFunc(t.Targets[s][:], unwanted)) {
+		leftBehind := !v.InSync && slices.ContainsFunc(t.Targets[s][:], unwanted)
+		if !sameNodes || leftBehind {
 			open = append(open, s)
 		}
 	}
@@ -124,7 +44,7 @@ func Plan(state *views.State, wish Wish, survey Survey) (_ *shard.Topology, wait
 		return nil, "half of the nodes or more do not respond or keep up"
 	}
 
-	// The neighbours of a node that leaves may share a zone (rule R91).
+	// The neighbours of a node that leaves may share a zone. Reorder the ring for as long as that helps (rule R91).
 	for sharedZones(ring, t.Zones) > sharedZones(whole, t.Zones) {
 		better, _ := shard.Reorder(shard.Topology{Ring: ring, Zones: t.Zones})
 		if sharedZones(better.Ring, t.Zones) == sharedZones(ring, t.Zones) {
@@ -133,6 +53,7 @@ func Plan(state *views.State, wish Wish, survey Survey) (_ *shard.Topology, wait
 		ring = better.Ring
 	}
 
+	// Spread the shards evenly, if every node has room for that.
 	next := shard.Healed(*t, ring, state.Views)
 	waiting = objection(&next, shard.Moves(&next, state.Views), survey, ring)
 	switch {
@@ -142,8 +63,9 @@ func Plan(state *views.State, wish Wish, survey Survey) (_ *shard.Topology, wait
 		return nil, waiting
 	}
 
-	// Place the shards one by one. Those that fit nowhere keep their targets, until a later call finds room.
-	even, placed := next.Targets, 0
+	// Otherwise place the shards one by one. Those that fit nowhere keep their targets, until a later call finds room.
+	even := next.Targets
+	placed := 0
 	next.Targets = slices.Clone(t.Targets)
 	for _, s := range open {
 		v := state.Views[s]
@@ -160,7 +82,10 @@ func Plan(state *views.State, wish Wish, survey Survey) (_ *shard.Topology, wait
 	if placed == len(open) {
 		return &next, ""
 	}
-	if !slices.ContainsFunc(open, func(s int) bool { return !state.Views[s].InSync && next.Targets[s] != t.Targets[s] }) {
+
+	// A partial plan is worthwhile only if it gives some shard its second replica back.
+	regainsReplica := func(s int) bool { return !state.Views[s].InSync && next.Targets[s] != t.Targets[s] }
+	if !slices.ContainsFunc(open, regainsReplica) {
 		return nil, waiting
 	}
 
@@ -185,7 +110,9 @@ func choices(t *shard.Topology, v shard.View, best [2]int) [][2]int {
 		return [][2]int{best}
 	}
 
-	return [][2]int{best, {v.Leader, t.Ring[(at+1)%n]}, {t.Ring[(at+n-1)%n], v.Leader}}
+	successor, predecessor := t.Ring[(at+1)%n], t.Ring[(at+n-1)%n]
+
+	return [][2]int{best, {v.Leader, successor}, {predecessor, v.Leader}}
 }
 
 // objection returns why one of the given nodes cannot receive its moves, or "". Healing may use only a disk's room.
@@ -193,7 +120,8 @@ func objection(t *shard.Topology, moves []shard.Move, survey Survey, nodes []int
 	var transfers []shard.Transfer
 	for _, m := range moves {
 		transfer := survey.Shards[m.Shard]
-		transfer.Shard, transfer.To = m.Shard, t.Slots[m.To].Name
+		transfer.Shard = m.Shard
+		transfer.To = t.Slots[m.To].Name
 		transfers = append(transfers, transfer)
 	}
 
@@ -207,7 +135,8 @@ func objection(t *shard.Topology, moves []shard.Move, survey Survey, nodes []int
 			return in.Name + ", which would receive replicas, does not respond"
 		}
 		if in.Free < in.Needs {
-			return fmt.Sprintf("%s needs %d MiB more free space for %s", in.Name, (in.Needs-in.Free)>>20+1,
+			missingMiB := (in.Needs-in.Free)>>20 + 1 // rounded up
+			return fmt.Sprintf("%s needs %d MiB more free space for %s", in.Name, missingMiB,
 				shard.Quantity(in.Replicas, "replica"))
 		}
 	}
