@@ -62,7 +62,7 @@ func (m *model) arrive(t Ticket) {
 		m.gate = Enqueue(m.gate, t, j, j.startBy)
 		m.waiting = append(m.waiting, j)
 	case Hold:
-		if !t.Impatient && (t.Class == Lines || m.rejected < rejectionBurst) {
+		if !t.ImmediateRetry && (t.Class == Lines || m.rejected < rejectionBurst) {
 			m.t.Fatalf("job %+v had its rejection delayed (Hold), want that only for an immediate retry or after the rejection budget is used up", j)
 		}
 		m.gate = EnqueueHeld(m.gate, j, m.now)
@@ -155,7 +155,7 @@ func TestRandomEvents(t *testing.T) {
 			switch event := random.IntN(20); {
 			case event < 15:
 				next := ticket(Class(random.IntN(Classes)), random.IntN(3), m.now-random.Int64N(deadline))
-				next.Impatient = random.IntN(8) == 0
+				next.ImmediateRetry = random.IntN(8) == 0
 				next.Patience = random.Int64N(2) * patience
 				m.arrive(next)
 			case event < 18:
@@ -363,7 +363,7 @@ func TestImmediateRetryIsHeldWhileManyAreHeld(t *testing.T) {
 	g := New(Limits{Nodes: 3, InFlight: 10, Held: 2 * crowd, Deadline: deadline})
 	g.Held = crowd
 	retry := ticket(Read, 0, 0)
-	retry.Impatient = true
+	retry.ImmediateRetry = true
 
 	if _, decision, _ := Arrive(g, retry, 0); decision != Hold {
 		t.Errorf("got decision %d for an immediate retry, want Hold", decision)
@@ -380,7 +380,7 @@ func TestImmediateRetryIsHeldWhileManyAreHeld(t *testing.T) {
 
 func TestImmediateRetryIsServedIfThereIsRoom(t *testing.T) {
 	retry := ticket(Read, 0, 0)
-	retry.Impatient = true
+	retry.ImmediateRetry = true
 
 	if _, decision, _ := Arrive(newGate(10), retry, ms); decision != Start {
 		t.Errorf("got decision %d at an idle gate, want Start", decision)

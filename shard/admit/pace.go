@@ -22,7 +22,7 @@ type Pace struct {
 	interval int64 // between bursts
 	first    int64 // the time of the first burst with this interval
 	adjusted int64 // when the interval was set
-	until    int64
+	until    int64 // when pacing ends
 }
 
 // NextBurst returns when a request that is ready now may be sent.
@@ -42,15 +42,19 @@ func Adjust(p Pace, sent, now int64, refused bool) Pace {
 	if now >= p.until {
 		p = Pace{}
 	}
-	if refused || (p.interval > 0 && now-sent > verySlowResponse) {
+
+	took := now - sent
+	isPacing := p.interval > 0
+	if refused || (isPacing && took > verySlowResponse) {
 		p.until = now + paceFor
 	}
-	if sent < p.adjusted || (p.interval == 0 && !refused) {
+	if sent < p.adjusted || (!isPacing && !refused) {
 		return p
 	}
 
-	p.first, p.adjusted = NextBurst(&p, now), now // requests are already waiting for that burst
-	if refused || now-sent > slowResponse {
+	p.first = NextBurst(&p, now) // requests are already waiting for that burst
+	p.adjusted = now
+	if refused || took > slowResponse {
 		p.interval = min(p.interval+paceStep, maxInterval)
 	} else {
 		p.interval -= p.interval / 8

@@ -5,15 +5,15 @@ import "time"
 // The constants of a Slack. Times are in ns.
 const (
 	idleDelay   = int64(10 * time.Millisecond) // the longest delay that occurs on a quiet machine
-	delayWeight = 4
+	delayWeight = 4                            // with decayDivisor, the sum grows only if delays fill a fortieth of the time
 	maxSlack    = int64(time.Second)
 
 	// The sum of the delays falls by a tenth of the time that passes, or faster if it would otherwise outlast calmFor.
 	decayDivisor = 10
 	calmFor      = int64(4 * time.Second)
 
-	// oneFault is the most that a delay counts. So much yields no slack yet, because after a single pause on a quiet
-	// machine, the next fault must be found as fast.
+	// oneFault is the most that one delay adds to the sum, and only the sum beyond it is slack. So after a single pause
+	// on a quiet machine, the next fault is found as fast as ever.
 	oneFault = int64(200 * time.Millisecond)
 )
 
@@ -39,6 +39,7 @@ func AddDelay(s Slack, delay, now int64) Slack {
 	return Slack{delays: min(delaysAt(s, now)+added, maxSlack+oneFault), at: now}
 }
 
+// delaysAt returns what is left of the sum of the delays.
 func delaysAt(s Slack, now int64) int64 {
 	calm := min(now-s.at, calmFor)
 	return max(s.delays-max(calm/decayDivisor, s.delays*calm/calmFor), 0)
