@@ -1,6 +1,10 @@
 package shard
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // Agrees reports whether a roster has some node at the address that a process's settings give it. The settings of a
 // copy that runs at its own addresses never agree with a roster of its original (rule R103).
@@ -15,8 +19,9 @@ func HasAddresses(r Roster) bool {
 	return r.Revision > 0 && slices.ContainsFunc(r.Slots, func(s Slot) bool { return s.Address != "" })
 }
 
-// Disinherit returns a roster without the addresses that may be another cluster's. Unless its revision is at least
-// ownSince, each node gets the address that instead has for it, or none (rule R103).
+// Disinherit returns a roster without the addresses that may be another cluster's (rule R103). The rosters from the
+// revision ownSince on are this cluster's own. In an earlier one, each node gets the address of the slot with its name
+// in instead, or none.
 func Disinherit(r Roster, ownSince uint64, instead []Slot) Roster {
 	if r.Revision >= ownSince {
 		return r
@@ -28,4 +33,39 @@ func Disinherit(r Roster, ownSince uint64, instead []Slot) Roster {
 	}
 
 	return r
+}
+
+// SetAddress returns the topology in which a node has a new address. The only error is ErrRefused.
+func SetAddress(t Topology, name, address string) (Topology, error) {
+	node := SlotOf(t.Slots, name)
+	if node == NoNode {
+		return t, fmt.Errorf("%w: "+noSuchNode, ErrRefused, name, strings.Join(NamesOf(t.Slots), ", "))
+	}
+
+	for other, slot := range t.Slots {
+		if other != node && slot.Status != SlotEmpty && slot.Address == address {
+			return t, fmt.Errorf("%w: "+addressTaken, ErrRefused, address, slot.Name)
+		}
+	}
+
+	t.Slots = slices.Clone(t.Slots)
+	t.Slots[node].Address = address
+
+	return t, nil
+}
+
+// TakeAddress is like SetAddress, for a node that is known to respond at the address. Any other node's record of it
+// must then be wrong, and becomes the named node's former address, which is right if the two were swapped.
+func TakeAddress(t Topology, name, address string) (Topology, error) {
+	node := SlotOf(t.Slots, name)
+	holder := slices.IndexFunc(t.Slots, func(s Slot) bool { return s.Status != SlotEmpty && s.Address == address })
+	if node == NoNode || holder < 0 {
+		return SetAddress(t, name, address)
+	}
+
+	t.Slots = slices.Clone(t.Slots)
+	t.Slots[holder].Address = t.Slots[node].Address
+	t.Slots[node].Address = address
+
+	return t, nil
 }

@@ -40,8 +40,8 @@ type LogTail struct {
 }
 
 const (
-	// maxAgeStep limits what one call of GrowOlder counts, in ns. The boot-time clock takes the length of a suspension
-	// from the hardware's wall clock.
+	// maxAgeStep limits what one call of GrowOlder counts, in ns. A longer step may be wrong, because the boot-time
+	// clock takes the length of a suspension from the hardware's wall clock.
 	maxAgeStep = 1 * minute
 
 	// markPrecision limits the number of marks: an event's age is known to one part in so many.
@@ -67,7 +67,7 @@ func GrowOlder(a Ages, elapsed int64, names []string, logs map[int]LogTail) Ages
 			log.Date = end.Date
 		}
 		if !known || log.Marks[len(log.Marks)-1].Position != end.Position {
-			log.Marks = addMark(log.Marks, LogMark{end.Position, next.Run})
+			log.Marks = addMark(log.Marks, LogMark{Position: end.Position, Run: next.Run})
 		}
 		next.Logs[s] = log
 	}
@@ -75,11 +75,19 @@ func GrowOlder(a Ages, elapsed int64, names []string, logs map[int]LogTail) Ages
 	return next
 }
 
-// addMark returns a copy of marks with a new one, and without those whose neighbours are close enough for their age.
+// addMark returns a copy of marks with a new one. It thins out the old marks: without a mark, its events count as only
+// as old as the next one, and the older they are, the less that error matters.
 func addMark(marks []LogMark, added LogMark) (kept []LogMark) {
 	for i, mark := range marks {
-		inner := i > 0 && i+1 < len(marks)
-		if !inner || marks[i+1].Run-kept[len(kept)-1].Run > (added.Run-marks[i+1].Run)/markPrecision {
+		if i == 0 || i == len(marks)-1 {
+			kept = append(kept, mark)
+			continue
+		}
+
+		previous, next := kept[len(kept)-1], marks[i+1]
+		gapWithout := next.Run - previous.Run
+		age := added.Run - next.Run
+		if gapWithout > age/markPrecision {
 			kept = append(kept, mark)
 		}
 	}
@@ -103,8 +111,8 @@ func SuffixName(shard int, s Suffix) string { return fmt.Sprintf("suffix/%d/%d",
 type Expiry struct {
 	Kept Position // the node itself has kept the events up to here for the whole retention
 
-	// The events up to Inherited were there before the node counted. Otherwise each move would begin their retention
-	// again, so they also expire if they are dated before Before, in ms since 1970.
+	// The events up to Inherited were there before the node began to count. They also expire if they are dated before
+	// Before, in ms since 1970. Otherwise each move would begin their retention again.
 	Inherited Position
 	Before    int64
 }
@@ -117,7 +125,9 @@ func ExpiryOf(a Ages, shard int, r space.Retention) (x Expiry) {
 	}
 
 	first := log.Marks[0]
-	x.Inherited, x.Before = first.Position, space.ExpiredBefore(r, log.Date+(a.Run-first.Run)/millisecond)
+	today := log.Date + (a.Run-first.Run)/millisecond // by the running time, so that setting the clock expires nothing
+	x.Inherited = first.Position
+	x.Before = space.ExpiredBefore(r, today)
 
 	for _, mark := range slices.Backward(log.Marks) {
 		if a.Run-mark.Run >= r.For {

@@ -1,13 +1,25 @@
-// Package shard holds the data model and the pure decisions that gateways and nodes share: where a user belongs, which
-// replicas move when the nodes change, which processes may connect, and which copy a shard continues with after a
-// loss. Like its subpackages, it has no clock, disk, network or goroutine. Time is an argument, and the caller acts on
-// the result.
+// Package shard holds the data model and the pure decisions that gateways and nodes share. Like its subpackages, it has
+// no clock, disk, network or goroutine. Time is an argument, and the caller acts on the result. Start with the first
+// three subjects:
+//
+//	users and writes     record.go, change.go, condition.go, reply.go, validate.go, key.go
+//	placement            place.go, view.go, witness.go, topology.go
+//	counts and lists     cover.go, page.go
+//	who may connect      greeting.go, identity.go, incarnation.go, member.go, addresses.go
+//	changing the nodes   intent.go, plan.go, move.go, operation.go, preflight.go, zone.go, reorder.go
+//	repairs and scrubs   repairs.go, scrub.go, digest.go, corruption.go
+//	giving data up       fate.go, age.go
+//	accepting a loss     knowncopy.go, loss.go, salvage.go, tenure.go
+//	offline recovery     restore.go, winner.go, recovered.go
+//	optional features    index.go, constraint.go, reservation.go, private.go, feed.go, stamp.go
+//	status reports       replication.go, onereplica.go, skew.go, space_advice.go
 //
 // The state machines of replication are in the subpackages replica, lease and views. What a single process decides
-// about itself is in space, diskhealth, walcheck and readiness. ARCHITECTURE.md lists the others.
+// about itself is in space, diskhealth, walcheck, pipeline, readiness and admit. ARCHITECTURE.md lists the others.
+// deprecated.go keeps the released names of what has moved or was renamed; our own code does not use them.
 //
-// Each Step function takes a state and returns the next one. The two states share slices and maps, so the old state
-// must not be used again. That makes a step as cheap as a mutation.
+// Each Step function of a subpackage takes a state and returns the next one. The two states share slices and maps, so
+// the old state must not be used again. That makes a step as cheap as a mutation.
 //
 // # The protocol
 //
@@ -36,9 +48,9 @@
 // the Topology, and the protocol version. A node that cannot read an entry of the Raft log stops. A store that was
 // restored to an older state is detected because its start number is outdated, or because it is missing writes.
 //
-// To add, drain or replace a node, Plan gives each shard a target pair, and replicas move one at a time. The leader
-// fills a third replica, the learner, lets the backup's lease expire, drains its writes, and proposes the cutover: a
-// view with the learner as its backup.
+// To add, drain or replace a node, Plan gives each shard a target pair; Reorder does so to suit the zones, and Healed
+// to do without a dead node. Replicas then move one at a time. The leader fills a third replica, the learner, lets the
+// backup's lease expire, drains its writes, and proposes the cutover: a view with the learner as its backup.
 //
 // # Invariants
 //
@@ -49,8 +61,7 @@
 //	    every acknowledged write.
 //	I2  One order. A shard's LSNs are 1, 2, 3 … without gaps, and both replicas store entries in that order.
 //	I3  A write is decided against the latest sequenced state: pending writes first, then what is stored.
-//	I4  A negative result (Missing, Exists, Mismatch, Oversized, Reused) that depends on a pending write is sent only
-//	    once that write is applied.
+//	I4  A rejection (see IsRejection) that depends on a pending write is sent only once that write is applied.
 //	I5  A sequenced write is never abandoned while its leader leads. A deposed leader drops the writes that it has not
 //	    submitted to its disk.
 //	I6  Pending writes, held-back responses and the request-id window are all bounded.

@@ -15,13 +15,13 @@ import (
 type Greeting struct {
 	Least, Most  uint64 // min and max supported protocol version
 	Cluster      string
-	Role         string // RoleGateway, RoleClient or RoleNode
-	Name         string
-	Build        string
+	Role         string   // RoleGateway, RoleClient or RoleNode
+	Name         string   // of the process
+	Build        string   // the version of its program, for messages
 	Incarnation  [16]byte // permanent id of the sender's cluster; zero until the sender knows it
 	Ring         uint64   // RingHash of the node names that the sender is configured with
 	Names        []string // node names in ring order; not sent, so set only in this process's own greeting
-	Shards       uint64
+	Shards       uint64   // the number of shards
 	Lease, Grace int64    // the sender's lease duration and grace period, in ns; 0 for a gateway
 	Member       uint64   // member id of the sender's store; 0 for a gateway, or if not known yet
 	Start, Nonce uint64   // start number of the sender's store, and the random number that identifies its process

@@ -66,8 +66,8 @@ func EmailHash(email string) uint32 {
 		return 0
 	}
 
-	var space [128]byte
-	lower := append(space[:0], email...)
+	var scratch [128]byte // keeps all but the longest emails off the heap
+	lower := append(scratch[:0], email...)
 	lowerASCII(lower)
 
 	return max(uint32(xxhash.Sum64(lower)), 1)
@@ -107,8 +107,9 @@ func Matches(f *Filter, email string, group int64) bool {
 
 	for i := range len(email) {
 		a, b := email[i], f.Email[i]
-		isLetter := (a|0x20)-'a' < 26
-		if a != b && (!isLetter || a^0x20 != b) {
+		isLetter := 'a' <= a|caseBit && a|caseBit <= 'z'
+		differsOnlyInCase := isLetter && a^b == caseBit
+		if a != b && !differsOnlyInCase {
 			return false
 		}
 	}

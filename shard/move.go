@@ -41,7 +41,8 @@ func Moves(t *Topology, views []View) []Move {
 
 	for s, v := range views {
 		first, ok := NextMove(t, v, s)
-		kept := t.Operation.Healing && v.InSync && !(slices.Contains(t.Ring, v.Leader) && slices.Contains(t.Ring, v.Backup))
+		bothInRing := slices.Contains(t.Ring, v.Leader) && slices.Contains(t.Ring, v.Backup)
+		kept := t.Operation.Healing && v.InSync && !bothInRing
 		if !ok || kept {
 			continue
 		}
@@ -75,7 +76,9 @@ func Moves(t *Topology, views []View) []Move {
 func PreferredLeaders(l Layout, t *Topology, views []View) []int {
 	var standsIn [MaxNodes]bool // by node: it leads a shard alone, in place of that shard's preferred leader
 	for s, v := range views {
-		standsIn[v.Leader] = standsIn[v.Leader] || !v.InSync && v.Leader == TargetOf(l, t, s)[1]
+		if !v.InSync && v.Leader == TargetOf(l, t, s)[1] {
+			standsIn[v.Leader] = true
+		}
 	}
 
 	var seen [MaxNodes]int // by node: the number of shards so far whose target pair begins with it
@@ -84,7 +87,7 @@ func PreferredLeaders(l Layout, t *Topology, views []View) []int {
 		target := TargetOf(l, t, s)
 		first := target[0]
 		leaders[s] = first
-		if standsIn[first] && seen[first]%2 == 1 {
+		if standsIn[first] && seen[first]%2 == 1 { // every second one of its own shards
 			leaders[s] = target[1]
 		}
 		seen[first]++

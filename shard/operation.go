@@ -3,11 +3,11 @@ package shard
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"tandem/shard/readiness"
 )
 
+// errHealing refuses a request that has to wait for the end of a healing.
 var errHealing = fmt.Errorf("%w: the cluster is healing itself, which ends once the dead nodes are back, drained or "+
 	"replaced", ErrRefused)
 
@@ -34,11 +34,16 @@ func CheckDeparture(t *Topology, views []View, up []bool, name string) error {
 // also refuses to move replicas back to a dead node. up is indexed by node.
 func Cancel(t Topology, views []View, members []uint64, up []bool) (Topology, error) {
 	undone, err := Undo(t, views, members)
-	joining, leaving := SlotWith(t.Slots, SlotJoining), SlotWith(undone.Slots, SlotJoining)
+	if err != nil {
+		return undone, err
+	}
+
+	joining := SlotWith(t.Slots, SlotJoining)
+	leaving := SlotWith(undone.Slots, SlotJoining) // the node that was leaving now joins, to get its replicas back
 
 	switch {
-	case err != nil || leaving == NoNode || up[leaving]:
-		return undone, err
+	case leaving == NoNode || up[leaving]:
+		return undone, nil
 	case joining != NoNode && !up[joining]:
 		return t, fmt.Errorf("%w: %s is dead, so its replicas cannot move back; start %s, with an empty data "+
 			`directory if necessary, or name another new node with "tandem nodes replace %[3]s NAME=HOST:PORT"`,
@@ -63,6 +68,7 @@ func Undo(t Topology, views []View, members []uint64) (Topology, error) {
 		return t, fmt.Errorf("%w: the operation is already being undone", ErrRefused)
 	}
 
+	// The joining and the leaving nodes swap their statuses.
 	slots := slices.Clone(t.Slots)
 	for node, slot := range slots {
 		stays := slices.Contains(t.Operation.FormerRing, node)
@@ -102,41 +108,6 @@ func Finish(t Topology) Topology {
 	return t
 }
 
-// SetAddress returns the topology in which a node has a new address. The only error is ErrRefused.
-func SetAddress(t Topology, name, address string) (Topology, error) {
-	node := SlotOf(t.Slots, name)
-	if node == NoNode {
-		return t, fmt.Errorf("%w: "+noSuchNode, ErrRefused, name, strings.Join(NamesOf(t.Slots), ", "))
-	}
-
-	for other, slot := range t.Slots {
-		if other != node && slot.Status != SlotEmpty && slot.Address == address {
-			return t, fmt.Errorf("%w: "+addressTaken, ErrRefused, address, slot.Name)
-		}
-	}
-
-	t.Slots = slices.Clone(t.Slots)
-	t.Slots[node].Address = address
-
-	return t, nil
-}
-
-// TakeAddress is like SetAddress, for a node that is known to respond at the address. Any other node's record of it
-// must then be wrong, and becomes the named node's former address, which is right if the two were swapped.
-func TakeAddress(t Topology, name, address string) (Topology, error) {
-	node := SlotOf(t.Slots, name)
-	holder := slices.IndexFunc(t.Slots, func(s Slot) bool { return s.Status != SlotEmpty && s.Address == address })
-	if node == NoNode || holder < 0 {
-		return SetAddress(t, name, address)
-	}
-
-	t.Slots = slices.Clone(t.Slots)
-	t.Slots[holder].Address = t.Slots[node].Address
-	t.Slots[node].Address = address
-
-	return t, nil
-}
-
 // Reflects reports whether the slots of t show that the operation in planned has begun, or has already finished.
 func Reflects(t, planned *Topology) bool {
 	// A reordering and its cancellation change no slot.
@@ -146,10 +117,9 @@ func Reflects(t, planned *Topology) bool {
 
 	for node, want := range planned.Slots {
 		got := SlotAt(t.Slots, node)
-		if want.Status == SlotJoining && got.Status == SlotActive {
-			got.Status = SlotJoining
-		}
-		if got != want && (want.Status != SlotLeaving || got.Status != SlotEmpty) {
+		hasJoined := want.Status == SlotJoining && got == Slot{Name: want.Name, Address: want.Address, Status: SlotActive}
+		hasLeft := want.Status == SlotLeaving && got.Status == SlotEmpty
+		if got != want && !hasJoined && !hasLeft {
 			return false
 		}
 	}

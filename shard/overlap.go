@@ -6,16 +6,21 @@ const (
 
 	overlapFor = 10 * OverlapEvery // how long reads count as waiting after the last sign of it
 
-	waitedFrom = 300 * microsecond // a read from the kernel's page cache takes a tenth of that
-	fewWaits   = 8                 // so many reads of a period, and one in so many, may just have been preempted
-	fewBytes   = 256 << 10         // a file system reads about that much for its own needs
+	// waitedFrom is the duration from which a read has waited. One from the kernel's page cache takes a tenth of that.
+	waitedFrom = 300 * microsecond
+
+	// A slow read may just have been preempted. So a period may have fewWaits of them, or one in every fewWaits reads.
+	fewWaits = 8
+
+	// fewBytes is about how much a file system reads in a period for its own needs.
+	fewBytes = 256 << 10
 )
 
 // Overlap tracks whether a node's reads wait for the disk, and so gain from running side by side.
 type Overlap struct {
-	reads, waits int    // in this period
-	loaded       uint64 // at its start
-	until        int64
+	reads, waits int    // the reads of this period, and how many of them have waited
+	loaded       uint64 // the bytes that the process had read from block devices when the period began
+	until        int64  // reads count as waiting until this time
 }
 
 // NoteWait records a read that took so many ns.

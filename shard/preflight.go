@@ -14,9 +14,10 @@ const (
 	// WriteReserve is the free space, in bytes, below which a node accepts no writes.
 	WriteReserve = 32 << 20
 
-	// copyBytesPerSecond is the expected speed of a move. A repair sends at most --repair-mb, 16 MiB/s by default, and
-	// pauses after each chunk for as long as the chunk took.
-	copyBytesPerSecond = 8 << 20
+	// A repair sends at most --repair-mb, whose default is peakBytesPerSecond. It pauses after each chunk for as long
+	// as the chunk took, so the expected speed of a move is half of that.
+	peakBytesPerSecond = 16 << 20
+	copyBytesPerSecond = peakBytesPerSecond / 2
 
 	// moveOverheadSeconds is the time that a move takes apart from copying: the Raft decision that starts it, and the
 	// switch to the new replica at its end.
@@ -26,8 +27,8 @@ const (
 // Transfer is a planned move of one replica, with the size and state of its shard.
 type Transfer struct {
 	Shard   int
-	To      string
-	Bytes   uint64
+	To      string // the name of the Receiver
+	Bytes   uint64 // on disk
 	Raw     uint64 // Bytes before compression, as they pass through the WAL; 0 if unknown
 	Sized   bool   // false if no replica of the shard has reported its size
 	Differs string // how the shard's two replicas differ; "" if no difference is known
@@ -50,7 +51,7 @@ type Intake struct {
 
 // Preflight is the result of checking a change of the cluster's nodes before it begins.
 type Preflight struct {
-	Bytes      uint64
+	Bytes      uint64   // of all transfers
 	Intakes    []Intake // the nodes that receive replicas
 	Objections []string // reasons to refuse the operation
 	Notes      []string // what could not be checked
@@ -62,6 +63,7 @@ type Preflight struct {
 func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 	var p Preflight
 
+	// Check the shards.
 	seen := map[int]bool{} // a shard is listed twice if both its replicas move
 	var unsized []int
 	for _, t := range transfers {
@@ -80,6 +82,7 @@ func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 			"and time leave them out", unsized))
 	}
 
+	// Check the receivers.
 	for _, r := range receivers {
 		in := Intake{Receiver: r}
 		var raw uint64
@@ -90,7 +93,8 @@ func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 				raw += t.Raw
 			}
 		}
-		in.Needs = space.StagingNeeds(in.Bytes, raw, 2*copyBytesPerSecond) + in.Bytes*spareSpacePercent/100 + WriteReserve
+		staging := space.StagingNeeds(in.Bytes, raw, peakBytesPerSecond)
+		in.Needs = staging + in.Bytes*spareSpacePercent/100 + WriteReserve
 
 		switch {
 		case in.Replicas == 0:
@@ -105,32 +109,6 @@ func AssessTransfers(transfers []Transfer, receivers []Receiver) Preflight {
 	}
 
 	return p
-}
-
-// Occupant is the identity that the process at some address reports. A field is zero if the process does not know its
-// value yet.
-type Occupant struct {
-	Name, Cluster string
-	Incarnation   string
-	Shards        int
-}
-
-// WrongOccupant returns why the node found at an address is not the expected one, or "" if it is.
-func WrongOccupant(found, expected Occupant) string {
-	switch {
-	case found.Name == "":
-		return "it is not a Tandem node"
-	case found.Name != expected.Name:
-		return fmt.Sprintf("it is node %.64q", found.Name)
-	case found.Cluster != "" && found.Cluster != expected.Cluster:
-		return fmt.Sprintf("it runs with --cluster %.64q, expected %q", found.Cluster, expected.Cluster)
-	case found.Shards != 0 && found.Shards != expected.Shards:
-		return fmt.Sprintf("it runs with --shards %d, expected %d", found.Shards, expected.Shards)
-	case found.Incarnation != "" && expected.Incarnation != "" && found.Incarnation != expected.Incarnation:
-		return "its data directory belongs to another cluster of the same name"
-	}
-
-	return ""
 }
 
 // MoveSeconds estimates how long the given number of moves take to copy bytes in total. bytesPerSecond is the speed

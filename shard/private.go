@@ -8,7 +8,8 @@ import (
 // MaxPrivate is how many attributes can be private.
 const MaxPrivate = 32
 
-// PrivateLease is for how many nanoseconds after a ping its pong vouches for a gateway's list of private attributes.
+// PrivateLease is how long a gateway may rely on its list of private attributes, in ns from the ping whose pong
+// confirmed that list.
 const PrivateLease = 500 * millisecond
 
 // Private lists the top-level attributes that a client gets only on request. The value is immutable.
@@ -34,8 +35,8 @@ func CheckPrivate(key string) error {
 type PrivateReport struct {
 	Revision uint64
 
-	// Serves has, by shard, the view in which the node serves as the leader. It lacks a shard for which the cluster
-	// state with Revision has another view.
+	// Serves has, by shard, the view in which the node serves as the leader. A shard is left out unless that is also its
+	// view in the cluster state from which Revision comes.
 	Serves map[int]View
 }
 
@@ -47,7 +48,8 @@ func Unfenced(reports []PrivateReport, revision uint64, shards int) (open []int)
 	for s := range shards {
 		fences := func(r PrivateReport) bool {
 			v, serves := r.Serves[s]
-			return serves && r.Revision >= revision && (!v.InSync || knows(v.Backup))
+			backupFenced := !v.InSync || knows(v.Backup) // any other backup serves only in a later view
+			return serves && r.Revision >= revision && backupFenced
 		}
 		if !slices.ContainsFunc(reports, fences) {
 			open = append(open, s)

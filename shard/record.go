@@ -4,6 +4,20 @@ package shard
 // replicated a write, its successor gives the same LSN to another one, in a later epoch.
 type Position struct{ Epoch, LSN uint64 }
 
+// ComparePositions orders two positions in a shard's history, like cmp.Compare. It compares epochs before LSNs. The
+// leader of a later epoch had every acknowledged write of earlier epochs, so a write that only the earlier log has was
+// never acknowledged.
+func ComparePositions(a, b Position) int {
+	switch {
+	case a == b:
+		return 0
+	case a.Epoch < b.Epoch, a.Epoch == b.Epoch && a.LSN < b.LSN:
+		return -1
+	}
+
+	return +1
+}
+
 // Record is the current state of a user.
 type Record struct {
 	ID, Name, Email string

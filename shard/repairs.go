@@ -78,27 +78,25 @@ func EndRepair(all Repairs, s int) Repairs {
 // NextRepair chooses the repair that sends a chunk now, and returns the queue with that chunk in flight. due is false
 // if none may send. rested means that the pause that the sender makes between two chunks is over.
 func NextRepair(all Repairs, rested bool) (rest Repairs, next Repair, due bool) {
-	at := slices.IndexFunc(all.Waiting, func(r Repair) bool { return r.AtOnce })
-	if at < 0 && (all.Under.Stream > 0 || len(all.Waiting) == 0) {
-		return all, Repair{}, false
-	}
+	atOnce := slices.IndexFunc(all.Waiting, func(r Repair) bool { return r.AtOnce })
+	urgent := lowestUrgent(all.Waiting)
+	fromWAL := slices.IndexFunc(all.Waiting, func(r Repair) bool { return !r.Whole })
+	chunkInFlight := all.Under.Stream > 0
 
-	// Urgent repairs neither pause nor take turns: the one with the lowest shard number sends every chunk until its
-	// backup is in sync.
-	if at < 0 {
-		for i, r := range all.Waiting {
-			if r.Urgent && (at < 0 || r.Shard < all.Waiting[at].Shard) {
-				at = i
-			}
-		}
-	}
-	if at < 0 && !rested {
+	var at int
+	switch {
+	case atOnce >= 0: // writes wait for it, so it does not even wait for the chunk in flight
+		at = atOnce
+	case chunkInFlight, len(all.Waiting) == 0:
 		return all, Repair{}, false
-	}
-
-	// A repair from the WAL goes before a snapshot, because it finishes sooner.
-	if at < 0 {
-		at = max(0, slices.IndexFunc(all.Waiting, func(r Repair) bool { return !r.Whole }))
+	case urgent >= 0: // it neither pauses nor takes turns, until its backup is in sync
+		at = urgent
+	case !rested:
+		return all, Repair{}, false
+	case fromWAL >= 0: // it finishes sooner than a snapshot
+		at = fromWAL
+	default: // the snapshot at the front of the queue
+		at = 0
 	}
 
 	next = all.Waiting[at]
@@ -108,4 +106,16 @@ func NextRepair(all Repairs, rested bool) (rest Repairs, next Repair, due bool) 
 	}
 
 	return all, next, true
+}
+
+// lowestUrgent returns the index of the urgent repair with the lowest shard number, or -1 if none is urgent.
+func lowestUrgent(repairs []Repair) int {
+	at := -1
+	for i, r := range repairs {
+		if r.Urgent && (at < 0 || r.Shard < repairs[at].Shard) {
+			at = i
+		}
+	}
+
+	return at
 }

@@ -64,7 +64,7 @@ const (
 	// MaxOwners is the max number of owners of a reservation.
 	MaxOwners = 8
 
-	reservationHashBytes = 16
+	reservationHashBytes = 16 // how much of the SHA-256 an id has
 )
 
 // ReservationID returns the id of the reservation for a value of a field. Emails are compared ignoring ASCII case.
@@ -86,15 +86,6 @@ func ReservationID(field, value string) string {
 	return string(hex.AppendEncode(id, sum[:reservationHashBytes]))
 }
 
-// lowerASCII turns the letters A to Z into lower case, in place.
-func lowerASCII(text []byte) {
-	for i, c := range text {
-		if 'A' <= c && c <= 'Z' {
-			text[i] += 'a' - 'A'
-		}
-	}
-}
-
 // IsReservation reports whether the id of a record or an entry belongs to a reservation, and not to a user.
 func IsReservation(id string) bool { return id != "" && id[0] == ReservationMark[0] }
 
@@ -113,21 +104,4 @@ type Token = struct {
 	Reservation string // its id
 	Epoch, LSN  uint64 // the version of the reservation
 	UpTo        uint64 // the last epoch of the user's shard in which the token is valid
-}
-
-// The thresholds of SweepDue.
-const (
-	sweepSlack       = 256 // stale reservations that a shard of any size may keep
-	minSweepInterval = 1 * minute
-	maxSweepInterval = 24 * hour
-)
-
-// SweepDue reports whether a shard's stale reservations should be removed, idle ns after its last sweep (rule R73).
-// Users and values are spread evenly, so a shard needs about one reservation per constraint for each of its own users.
-func SweepDue(reserved, users uint64, constraints int, idle int64) bool {
-	needed := users * uint64(constraints)
-	tooMany := reserved > needed+needed/8+sweepSlack
-	due := idle > maxSweepInterval || (idle > minSweepInterval && tooMany)
-
-	return reserved > 0 && (constraints == 0 || due)
 }

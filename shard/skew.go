@@ -15,9 +15,10 @@ func WrongClocks(offsets map[string]int64) (nodes map[string]int64, observer int
 		return nil, 0
 	}
 
-	// Of two in the middle, the observer decides.
+	// An even number of clocks has two in the middle. Of the times between those, take the closest to the observer's.
 	sorted := slices.Sorted(maps.Values(offsets))
-	median := min(max(sorted[(len(sorted)-1)/2], 0), sorted[len(sorted)/2])
+	lower, upper := sorted[(len(sorted)-1)/2], sorted[len(sorted)/2]
+	median := min(max(lower, 0), upper)
 
 	nodes = map[string]int64{}
 	for name, offset := range offsets {

@@ -8,7 +8,8 @@ import (
 )
 
 // A stamp names a moment in a way that every gateway of a cluster understands, without a wall clock: it lists what
-// the boot-time clocks of a gateway and of some nodes showed then (rule R83).
+// the boot-time clocks of a gateway and of some nodes showed then (rule R83). Its text is the URL-safe base64 of a
+// list of readings. Each has 4 bytes for the id of a process and 8 for its clock in ns, both big-endian.
 
 const (
 	// driftDivisor bounds how much the rates of two clocks differ: by one sixth, as for the default leases.
@@ -22,9 +23,11 @@ const (
 	// the stamp looks older by that much.
 	maxReadingError = StampLife / 8
 
-	minReadings  = 2  // a gateway and a node, so that other gateways can judge the stamp
-	maxReadings  = 4  // a gateway and three nodes, so that a stamp outlasts the restart of any three of them
-	readingBytes = 12 // a process's id, and its clock
+	minReadings = 2 // a gateway and a node, so that other gateways can judge the stamp
+	maxReadings = 4 // a gateway and three nodes, so that a stamp outlasts the restart of any three of them
+
+	processBytes = 4
+	readingBytes = processBytes + 8
 )
 
 // ClockSample relates the clock of a process to the local one. At the local time At, it was ahead by Least to Most ns.
@@ -68,9 +71,10 @@ func StampAge(stamp string, samples []ClockSample, now int64) (age int64, ok boo
 	}
 
 	age = StampLife
-	var proven int64
+	var proven int64 // the most that any clock has certainly advanced
 	for ; len(raw) > 0; raw = raw[readingBytes:] {
-		process, then := binary.BigEndian.Uint32(raw), int64(binary.BigEndian.Uint64(raw[4:]))
+		process := binary.BigEndian.Uint32(raw)
+		then := int64(binary.BigEndian.Uint64(raw[processBytes:]))
 		for _, s := range samples {
 			if bound := now + s.Most + drift(s, now) - then; s.Process == process && bound >= 0 {
 				age = min(age, bound)

@@ -1,10 +1,10 @@
 package shard
 
 // Tenure says who has led a shard lately, so that a returning copy can tell whether its last writes were committed
-// (rule R95). The numbers are epochs. It is zero before capability.Tenures.
+// (rule R95). It is zero before capability.Tenures.
 type Tenure struct {
-	Since       uint64 // the present leader's first
+	Since       uint64 // the first epoch of the present leader
 	Former      int    // the node that led before it
-	FormerSince uint64 // that node's first; equal to Since if none is known
-	Unbroken    uint64 // no loss was accepted from this one on
+	FormerSince uint64 // the first epoch of that node; equal to Since if no former leader is known
+	Unbroken    uint64 // the epoch since which no loss has been accepted
 }

@@ -53,6 +53,7 @@ func SuffixesOverLimit(suffixes []Suffix, ages []int64, maxBytes, purgeWithin in
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(suffixes[a].Bytes, suffixes[b].Bytes) })
 
+	// Keep the smallest first. maxBytes is what remains for the others.
 	for _, i := range order {
 		old := purgeWithin > 0 && ages[i] > purgeWithin/2
 		if s := &suffixes[i]; s.Bytes > maxBytes || old {

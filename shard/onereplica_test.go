@@ -1,28 +1,6 @@
 package shard
 
-import (
-	"strings"
-	"testing"
-
-	"tandem/internal/capability"
-)
-
-func TestWhyAlone(t *testing.T) {
-	for want, before := range map[string]BeforeAlone{
-		"db-2 gave up: too large":  {Witness: "db-2", WitnessError: "too large", WitnessLate: true},
-		"needs a snapshot":         {Witness: "db-2", NeedsSnapshot: true},
-		"db-2 stopped responding":  {Witness: "db-2", WitnessLate: true},
-		"db-2 lost its data":       {Witness: "db-2"},
-		"--alone-after 0":          {Version: capability.Witnesses, Known: true},
-		"need protocol 4":          {Enabled: true, Version: capability.Witnesses - 1, Known: true},
-		"when the leader started":  {Enabled: true, Version: capability.Witnesses},
-		"no third node responded ": {Enabled: true, Version: capability.Witnesses, Known: true},
-	} {
-		if got := WhyAlone(before); !strings.Contains(got, want) {
-			t.Errorf("%+v: got %q, want it to contain %q", before, got, want)
-		}
-	}
-}
+import "testing"
 
 func TestOneReplicaCountsFromViewChanges(t *testing.T) {
 	const second = int64(1e9)
