@@ -14,8 +14,8 @@ import (
 // addUnrecorded reports the nodes that have no address in the roster. After all nodes have moved, they withhold the
 // stored addresses (rule R103), and a process finds only the nodes that its settings list.
 func addUnrecorded(o *api.Overview, slots []shard.Slot, configured []host.Member) {
-	var names []string
-	command := ""
+	var names []string // the nodes that this gateway finds only through its settings
+	command := ""      // records the address of the first of them
 	for i, n := range o.Nodes {
 		if shard.SlotAt(slots, shard.SlotOf(slots, n.Name)).Address != "" {
 			continue

@@ -27,6 +27,8 @@ var certificateKinds = []struct{ key, name, action string }{
 func addExpiries(o *api.Overview, holders map[string]map[string]time.Time, reports []nodeReport) {
 	for _, r := range reports {
 		holders[r.Status.Node] = r.Status.TLS.Expires
+
+		// A node also reports its clients' certificates. Each client becomes a holder, with its earliest expiry.
 		for key, at := range r.Status.TLS.Expires {
 			first, known := holders[key][certs.OfProcess]
 			if strings.HasPrefix(key, certs.OfClient) && (!known || at.Before(first)) {

@@ -38,7 +38,7 @@ func addClockSkews(o *api.Overview, reports []nodeReport) {
 
 func wholeSeconds(ns int64) int64 { return int64(time.Duration(ns).Round(time.Second) / time.Second) }
 
-// clockFindings reports a process whose wall clock is so many seconds ahead, unless that is 0.
+// clockFindings reports a process whose wall clock is skew seconds ahead, or behind if skew is negative.
 func clockFindings(process string, skew int64) []api.Finding {
 	if skew == 0 {
 		return nil
@@ -46,7 +46,8 @@ func clockFindings(process string, skew int64) []api.Finding {
 
 	direction := "ahead of"
 	if skew < 0 {
-		skew, direction = -skew, "behind"
+		skew = -skew
+		direction = "behind"
 	}
 	what := fmt.Sprintf("the clock of %s is %v %s the cluster's", process, time.Duration(skew)*time.Second, direction)
 
@@ -54,7 +55,7 @@ func clockFindings(process string, skew int64) []api.Finding {
 		"backups get wrong times, which restore --at needs")}
 }
 
-// standstillShownFor outlasts a weekend.
+// standstillShownFor is how long a standstill of a node's clock is reported. It outlasts a weekend.
 const standstillShownFor = 72 * time.Hour
 
 // standstillHints reports a recent standstill. It is no finding, because it is over and leaves nothing to repair.

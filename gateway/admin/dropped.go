@@ -3,11 +3,20 @@ package admin
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"tandem/gateway/api"
 	"tandem/internal/shell"
+	"tandem/shard"
 	"tandem/wire/textapi"
 )
+
+// This file tells the operator about data that a node keeps besides its replicas:
+//
+//   - A dropped copy is one shard's data that the node has set aside. It certainly has writes that the cluster has lost
+//     (LostWrites), or nothing suggests that it has any (Leftover), or that is uncertain.
+//   - A former store is a whole store that a new one has replaced.
+//   - A former copy is what the node's current store still has of a shard in which it has no replica.
 
 // uncertainCopies returns a node's dropped copies that may or may not have lost writes.
 func uncertainCopies(status textapi.Status) []textapi.AsideCopy {
@@ -73,4 +82,53 @@ func formerStoreHints(status textapi.Status, atRisk bool) (hints []string) {
 	}
 
 	return hints
+}
+
+// surveyMembers asks the nodes that have given reports for their copies. It skips a node with a former store, which is
+// usually being rebuilt, and would have to read that store.
+func surveyMembers(cluster Cluster, slots []shard.Slot, reports []nodeReport) []copyReport {
+	var asked []shard.Slot
+	for i, slot := range slots {
+		if status := &reports[i].Status; status.Started && len(status.FormerStores) == 0 {
+			asked = append(asked, slot)
+		}
+	}
+
+	return askEach(asked, func(slot shard.Slot) copyReport { return queryCopies(cluster, slot, nil) })
+}
+
+// formerCopyHints names the copies that nodes keep of shards which are at risk, and in which they have no replica.
+func formerCopyHints(reports []copyReport, shards []api.ShardOverview) (hints []string) {
+	for _, r := range reports {
+		var kept []int
+		for _, s := range heldShards(r.Copies) {
+			if s >= len(shards) {
+				continue
+			}
+
+			hasReplica := slices.Contains([]string{shards[s].Leader, shards[s].Backup, shards[s].Learner}, r.route.Name)
+			if isAtRisk(shards[s]) && !hasReplica {
+				kept = append(kept, s)
+			}
+		}
+
+		if len(kept) > 0 {
+			hints = append(hints, fmt.Sprintf("%s keeps former copies of shards %s until those are served from two "+
+				"replicas in sync: keep its data directory", r.route.Name, strings.Trim(fmt.Sprint(kept), "[]")))
+		}
+	}
+
+	return hints
+}
+
+// droppedCopyHints points to the copies that a node has set aside. They cannot lead, but may have lost users.
+func droppedCopyHints(status textapi.Status) []string {
+	copies := uncertainCopies(status)
+	if len(copies) == 0 {
+		return nil
+	}
+
+	return []string{fmt.Sprintf("%s keeps dropped copies (%d), the oldest in %s for %d more minutes: after a loss, "+
+		"bring their users back with `tandem-node export DIR FILE` and `tandem import FILE --on-conflict skip`",
+		status.Node, len(copies), copies[0].Path, copies[0].SecondsLeft/60)}
 }

@@ -29,6 +29,7 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 	findings = append([]api.Finding{}, o.Expired...) // first, because they cause the others
 	majorityLost := isMajorityLost(o.Nodes)
 
+	// Shards that are down.
 	var unserved []int
 	var complete []api.ShardOverview // the unserved shards that are not known to lack writes
 	for _, s := range o.Shards {
@@ -48,10 +49,11 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 			Action:   unservedAction(o.Nodes, copies, majorityLost),
 		}}
 		outage = append(outage, lossFindings(copies, verdicts, unserved)...)
-		outage = append(outage, unservedWitnessFindings(groupWitnessed(complete, false))...)
+		outage = append(outage, unservedWitnessFindings(groupWitnessed(complete, onlyUnserved))...)
 		findings = append(findings, causedBy(causeUnserved, outage...)...)
 	}
 
+	// Damage to the data.
 	findings = append(findings, o.LostWrites...)
 	for _, s := range o.Shards {
 		if s.Differs != "" {
@@ -60,10 +62,10 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 		}
 	}
 
-	var builds, sources []string
+	// Each node.
 	for _, n := range o.Nodes {
-		if n.State == stateStandby && n.Membership == shard.SlotStatusNames[shard.SlotLeaving] {
-			continue // a drained node's disk and build no longer matter
+		if isDrained(n) {
+			continue
 		}
 
 		var unready []api.Finding
@@ -80,39 +82,19 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 		}
 		findings = append(findings, causedBy(cause, unready...)...)
 
-		var own []api.Finding
-		if n.Disk.Size > 0 && float64(n.Disk.Free) < minFreeDisk*float64(n.Disk.Size) {
-			what := fmt.Sprintf("the disk of %s has %d MiB left", n.Name, n.Disk.Free>>20)
-			own = append(own, degraded(what, "free up space: writes stop while the disk is full"))
-		}
-		if !down { // a shard that nobody serves cannot be rebuilt
-			own = append(own, healingFindings(n)...)
-		}
-		own = append(own, eventFindings(n)...)
-		if n.Repair.NoRoom != "" {
-			own = append(own, degraded("the repair of "+n.Name+" is waiting, because "+n.Repair.NoRoom,
-				removalAction(tryFreeing, n.Name, o.Ring)))
-		}
-		findings = append(findings, causedBy(nodeCause(n.Name), own...)...)
+		findings = append(findings, causedBy(nodeCause(n.Name), storageFindings(n, o.Ring, down)...)...)
 		findings = append(findings, clockFindings(n.Name, n.ClockSkew)...) // a wrong clock causes none of those
-
-		if source := buildDetails.ReplaceAllString(n.Build, "$1"); source != "" && !slices.Contains(sources, source) {
-			sources = append(sources, source)
-			builds = append(builds, n.Build)
-		}
-	}
-	if len(builds) > 1 {
-		what := "the nodes run different builds: " + strings.Join(builds, "; ")
-		findings = append(findings, degraded(what, "finish the upgrade, one node at a time"))
 	}
 
+	// The cluster as a whole.
+	findings = append(findings, buildFindings(o.Nodes)...)
 	findings = append(findings, clockFindings("this gateway", o.ClockSkew)...)
 	findings = append(findings, constraintFindings(o.Unique)...)
 
 	// These come last, because they usually follow from a node's finding, which is then the headline of their problem.
 	findings = append(findings, takeoverFindings(o.Shards)...)
 	findings = append(findings, oneReplicaFindings(o.Shards)...)
-	findings = append(findings, witnessFindings(groupWitnessed(o.Shards, true))...)
+	findings = append(findings, witnessFindings(groupWitnessed(o.Shards, onlyServed))...)
 
 	if !down && len(findings) > 0 {
 		health = api.HealthDegraded
@@ -120,6 +102,49 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 	return health, findings
 }
 
+// storageFindings reports the problems of a node's disk, and of the rebuilding of its replicas. down says whether any
+// shard is unserved.
+func storageFindings(n api.NodeOverview, ring []string, down bool) (findings []api.Finding) {
+	if n.Disk.Size > 0 && float64(n.Disk.Free) < minFreeDisk*float64(n.Disk.Size) {
+		what := fmt.Sprintf("the disk of %s has %d MiB left", n.Name, n.Disk.Free>>20)
+		findings = append(findings, degraded(what, "free up space: writes stop while the disk is full"))
+	}
+	if !down { // a shard that nobody serves cannot be rebuilt
+		findings = append(findings, healingFindings(n)...)
+	}
+	findings = append(findings, eventFindings(n)...)
+	if n.Repair.NoRoom != "" {
+		what := "the repair of " + n.Name + " is waiting, because " + n.Repair.NoRoom
+		findings = append(findings, degraded(what, removalAction(tryFreeing, n.Name, ring)))
+	}
+
+	return findings
+}
+
+// buildFindings reports nodes that were built from different sources.
+func buildFindings(nodes []api.NodeOverview) []api.Finding {
+	var builds, sources []string
+	for _, n := range nodes {
+		source := buildDetails.ReplaceAllString(n.Build, "$1")
+		if !isDrained(n) && source != "" && !slices.Contains(sources, source) {
+			sources = append(sources, source)
+			builds = append(builds, n.Build)
+		}
+	}
+	if len(builds) <= 1 {
+		return nil
+	}
+
+	what := "the nodes run different builds: " + strings.Join(builds, "; ")
+	return []api.Finding{degraded(what, "finish the upgrade, one node at a time")}
+}
+
+// isDrained reports whether a node is leaving and has no replicas left. Its disk and its build then no longer matter.
+func isDrained(n api.NodeOverview) bool {
+	return n.State == stateStandby && n.Membership == shard.SlotStatusNames[shard.SlotLeaving]
+}
+
+// isDown reports whether a shard has been unserved for longer than a change of leader would explain.
 func isDown(s api.ShardOverview) bool { return !s.Served && !s.Moving }
 
 func degraded(what, action string) api.Finding {
@@ -133,7 +158,7 @@ func onlyLacksShards(n api.NodeOverview) bool {
 	return len(n.FailingChecks) == 1 && n.FailingChecks[0].Name == "shards"
 }
 
-// causedBy makes findings one problem.
+// causedBy gives findings the same cause, so that they are shown as one problem.
 func causedBy(cause string, findings ...api.Finding) []api.Finding {
 	for i := range findings {
 		findings[i].Cause = cause
@@ -214,3 +239,9 @@ func eventFindings(n api.NodeOverview) []api.Finding {
 
 	return []api.Finding{degraded(what, action)}
 }
+
+// rejectsStore reports whether a node is being dialled by a store that is no member, such as a removed node's.
+func rejectsStore(n api.NodeOverview) bool { return slices.Contains(n.Mismatches, shard.OtherStore) }
+
+// isAtRisk reports whether a shard is not served from two replicas in sync.
+func isAtRisk(s api.ShardOverview) bool { return !s.Served || !s.InSync }

@@ -43,7 +43,7 @@ func FollowOperation(cluster Cluster, registry prometheus.Registerer, published 
 
 // followOperation polls the nodes while an operation runs. Otherwise it only waits for the topology to change.
 func followOperation(cluster Cluster, g operationGauges, published *atomic.Pointer[api.NodeOperation]) {
-	var headway shard.Headway
+	var headway shard.Headway          // when the running operation last made progress
 	var polled chan *api.NodeOperation // nil unless a poll is in flight
 
 	for {
@@ -54,6 +54,8 @@ func followOperation(cluster Cluster, g operationGauges, published *atomic.Point
 		joining := shard.SlotAt(slots, shard.SlotWith(slots, shard.SlotJoining)).Name
 		leaving := shard.SlotAt(slots, shard.SlotWith(slots, shard.SlotLeaving)).Name
 		running := joining != "" || leaving != "" || isRebalancing(set)
+
+		// Start afresh whenever the operation changes. The text in Headway.Operation serves only for this comparison.
 		observed := shard.Headway{Operation: fmt.Sprint(running, slots, set.Topology.Ring), Left: math.Inf(1),
 			At: host.Clock()}
 		if observed.Operation != headway.Operation {
@@ -84,7 +86,7 @@ func followOperation(cluster Cluster, g operationGauges, published *atomic.Point
 				observed.Left = o.ReplicasLeft
 				headway = shard.NoteHeadway(headway, observed)
 				o.Idle = time.Duration(observed.At - headway.At)
-				MarkIdle(o, o)
+				MarkIdle(o, o) // o is itself the followed operation
 				published.Store(o)
 				g.remaining.Set(float64(o.MovesLeft + o.Repairs))
 			}
@@ -120,6 +122,7 @@ func pollOperation(cluster Cluster, result chan<- *api.NodeOperation) {
 	result <- DescribeNodes(survey, survey.Latest).Operation
 }
 
+// countNodes sets the gauge of the nodes for each status.
 func countNodes(g operationGauges, slots []shard.Slot) {
 	var counts [len(shard.SlotStatusNames)]float64
 	for _, slot := range slots {

@@ -23,7 +23,10 @@ func addHealing(o *api.Overview, reports []nodeReport) {
 	for i, n := range o.Nodes {
 		h, listed := byNode[n.Name]
 		returned := h.State == textapi.HealingReturned
-		if !listed || (!h.Sick && returned != (n.State == stateLive)) { // the report can be a second old
+
+		// The report can be a second old. Unless the node is sick, it must be live if and only if it has returned.
+		isOutdated := !h.Sick && returned != (n.State == stateLive)
+		if !listed || isOutdated {
 			continue
 		}
 
@@ -34,6 +37,7 @@ func addHealing(o *api.Overview, reports []nodeReport) {
 	}
 }
 
+// healingDetail puts the state of a node's healing into words.
 func healingDetail(h textapi.Healing) string {
 	left := time.Duration(h.Seconds) * time.Second
 
@@ -53,7 +57,7 @@ func healingDetail(h textapi.Healing) string {
 		return "healing has rebuilt the replicas that " + h.Node + " did not keep in sync; check its disk, network and log"
 	case h.State == textapi.HealingDone:
 		return "healing has rebuilt the replicas of " + h.Node + " on the other nodes, but its vote is missing"
-	case h.Reason != "":
+	case h.Reason != "": // the only state left is textapi.HealingReturned
 		return h.Node + " is back, but cannot get its share of the replicas yet, because " + h.Reason
 	}
 
@@ -93,13 +97,29 @@ func wholeRing(t *shard.Topology, reports []nodeReport) []string {
 			ring = append(ring, slot.Name)
 		}
 	}
+	if len(ring) == placed {
+		return ring
+	}
 
+	// Take the order from the first node whose ring has the same nodes.
 	sorted := slices.Sorted(slices.Values(ring))
-	for i := 0; i < len(reports) && placed < len(ring); i++ {
+	for i := range reports {
 		if reported := reports[i].Status.Ring; slices.Equal(slices.Sorted(slices.Values(reported)), sorted) {
 			return reported
 		}
 	}
 
 	return ring
+}
+
+// ringNames returns the names of the nodes in ring order.
+func ringNames(t *shard.Topology) []string {
+	names := []string{}
+	for _, node := range t.Ring {
+		if slot := shard.SlotAt(t.Slots, node); slot.Status != shard.SlotEmpty {
+			names = append(names, slot.Name)
+		}
+	}
+
+	return names
 }

@@ -17,6 +17,7 @@ import (
 )
 
 const (
+	// indexTimeout is how long a node may take to respond to a survey.
 	indexTimeout = 2 * time.Second
 
 	// indexWindow limits how long SendIndexChange keeps trying further nodes, counted from the start of the survey. It
@@ -26,13 +27,13 @@ const (
 
 // IndexSurvey is the result of querying all nodes once about their indexes and unique constraints.
 type IndexSurvey struct {
-	Reports []IndexReport // one for each node that responded, those with the latest revision first
-	Silent  []api.NodeFailure
-	Shards  int
+	Reports []IndexReport      // one for each node that responded, those with the latest revision first
+	Silent  []api.NodeFailure  // the other nodes
+	Shards  int                // the cluster's number of shards
 	Unique  textapi.UniqueList // the most recent of lists
 
-	lists   []textapi.UniqueList
-	adding  string
+	lists   []textapi.UniqueList // the constraints, according to each node that responded
+	adding  string               // the index or constraint that the request creates or drops, as in --indexes; or ""
 	cluster Cluster
 	start   time.Time
 }
@@ -60,7 +61,8 @@ func SurveyIndexes(cluster Cluster, sample bool, adding string) IndexSurvey {
 	query := func(slot shard.Slot) IndexReport { return queryIndexes(cluster, slot, sample, adding) }
 	for _, r := range askEach(slots, query) {
 		if r.err == nil {
-			survey.Reports, survey.lists = append(survey.Reports, r), append(survey.lists, r.Unique)
+			survey.Reports = append(survey.Reports, r)
+			survey.lists = append(survey.lists, r.Unique)
 		} else {
 			survey.Silent = append(survey.Silent, api.NodeFailure{Node: r.slot.Name, Reason: r.err.Error()})
 		}
@@ -85,6 +87,7 @@ func queryIndexes(cluster Cluster, slot shard.Slot, sample bool, adding string) 
 		commands = append(commands, "INDEX SAMPLE")
 	}
 
+	// There are up to two commands for a sample, and both respond into r.Sample.
 	r := IndexReport{slot: slot}
 	done, err := exchange(cluster, peer.RouteTo(cluster.Router.Book, slot), indexTimeout, commands, &r.status,
 		&r.IndexList, &r.Unique, &r.Sample, &r.Sample)
@@ -92,7 +95,8 @@ func queryIndexes(cluster Cluster, slot shard.Slot, sample bool, adding string) 
 		err = nil // at most a sample has failed, and a constraint needs that only for a warning
 	}
 	if errors.Is(err, errRejected) && lacksIndexKind(err.Error()) {
-		r.predatesIndex, err = true, nil
+		r.predatesIndex = true
+		err = nil
 	}
 
 	switch reason := shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name)); {
@@ -151,6 +155,7 @@ func IndexSilence(survey IndexSurvey) string {
 	return withFailures("no node reports the cluster's indexes", survey.Silent)
 }
 
+// withFailures appends each silent node's reason to a message.
 func withFailures(text string, silent []api.NodeFailure) string {
 	for _, failure := range silent {
 		text += "; " + failure.Node + ": " + failure.Reason
@@ -163,7 +168,8 @@ func withFailures(text string, silent []api.NodeFailure) string {
 // change or rejects it for good. Trying the next node after an unknown outcome is safe, because they are idempotent.
 func SendIndexChange(survey IndexSurvey, command string) textapi.IndexResult {
 	reasons := "no node can make the change now"
-	code, outcome := textapi.Unavailable, "; nothing has changed"
+	code := textapi.Unavailable
+	outcome := "; nothing has changed"
 
 	for _, r := range survey.Reports {
 		if time.Since(survey.start) > indexWindow {
@@ -178,7 +184,8 @@ func SendIndexChange(survey IndexSurvey, command string) textapi.IndexResult {
 			result.Error = err.Error()
 		case err != nil, result.Code == textapi.Uncertain:
 			result.Error = cmp.Or(result.Error, fmt.Sprint(err))
-			code, outcome = textapi.Uncertain, "; the change may still take effect, and is safe to repeat"
+			code = textapi.Uncertain
+			outcome = "; the change may still take effect, and is safe to repeat"
 		case result.Code == textapi.Invalid && strings.HasPrefix(command, "INDEX "): // the name is valid in this release
 			return textapi.IndexResult{Code: textapi.Refused, Error: releaseTooOld(r.slot.Name, survey.adding)}
 		case result.Code != textapi.Unavailable:
@@ -188,108 +195,4 @@ func SendIndexChange(survey IndexSurvey, command string) textapi.IndexResult {
 	}
 
 	return textapi.IndexResult{Code: code, Error: reasons + outcome}
-}
-
-// DescribeIndexes combines the nodes' reports into the state of the cluster's indexes. The survey must have at least
-// one report.
-func DescribeIndexes(survey IndexSurvey) api.ClusterIndexes {
-	latest := survey.Reports[0]
-	all := api.ClusterIndexes{Revision: latest.Revision, Shards: survey.Shards, Users: countUsers(survey),
-		Indexes: []api.IndexStatus{}, Unreachable: survey.Silent,
-		Unique: []api.ConstraintStatus{}, UniqueRevision: survey.Unique.Revision}
-
-	// A node lists a dropped field index only until it has deleted the records, so the nodes' lists differ.
-	for _, report := range survey.Reports {
-		for _, listed := range report.Indexes {
-			if !slices.ContainsFunc(all.Indexes, func(s api.IndexStatus) bool { return s.Name == listed.Name }) {
-				all.Indexes = append(all.Indexes, describeIndex(survey, indexIn(latest, listed.Name)))
-			}
-		}
-	}
-	for _, c := range survey.Unique.Constraints {
-		all.Unique = append(all.Unique, describeConstraint(mergeWalks(c, survey.lists), all.Shards, all.Users))
-	}
-
-	return all
-}
-
-// indexIn returns an index as a node reports it. One that the node does not list is disabled and empty on its replicas.
-func indexIn(report IndexReport, name string) textapi.Index {
-	empty := textapi.Index{Name: name}
-	for _, listed := range report.Indexes {
-		if listed.Name == name {
-			return listed
-		}
-		empty.Replicas = make([]textapi.IndexReplica, len(listed.Replicas))
-	}
-
-	return empty
-}
-
-// describeIndex sums up the progress of an index on all replicas. latest is the index as reported by the node with the
-// most recent cluster state.
-func describeIndex(survey IndexSurvey, latest textapi.Index) api.IndexStatus {
-	status := api.IndexStatus{Name: latest.Name}
-	ready := map[int]int{} // number of ready replicas, by shard
-	var progress float64
-	var reported, pending int
-
-	for _, report := range survey.Reports {
-		local := indexIn(report, latest.Name)
-		for _, r := range local.Replicas {
-			reported++
-			progress += r.Progress
-			status.Bytes += r.Bytes
-
-			switch {
-			case !r.Ready || !local.Enabled || !latest.Enabled:
-				pending++
-			case ready[r.Shard] < 2: // count at most two: while a replica moves, three nodes may report the shard
-				ready[r.Shard]++
-				status.ReadyReplicas++
-			}
-		}
-	}
-
-	replicas := 2 * survey.Shards
-	status.ReadyShards = len(ready)
-	status.Done = progress / float64(max(replicas, reported))
-
-	// Queries use a field index only once the router has heard of it.
-	isField := index.IsField(latest.Name)
-	isUnheard := isField && !slices.Contains(survey.cluster.Router.Views.Load().Indexed.Names, latest.Name)
-
-	switch {
-	case !latest.Enabled && (progress > 0 || isField):
-		status.State = api.IndexDropping
-	case !latest.Enabled:
-		status.State = api.IndexOff
-	case pending > 0, isUnheard:
-		status.State = api.IndexBuilding
-	case status.ReadyReplicas < replicas:
-		status.State = api.IndexPartial
-	default:
-		status.State = api.IndexReady
-	}
-
-	return status
-}
-
-// countUsers returns the number of users in the cluster. A shard that no node reports counts as having the average of
-// the other shards.
-func countUsers(survey IndexSurvey) (total uint64) {
-	users := map[int]uint64{} // number of users, by shard
-	for _, report := range survey.Reports {
-		for _, listed := range report.Indexes {
-			for _, r := range listed.Replicas {
-				users[r.Shard] = max(users[r.Shard], r.Users)
-			}
-		}
-	}
-
-	for _, n := range users {
-		total += n
-	}
-
-	return total * uint64(survey.Shards) / uint64(max(1, len(users)))
 }

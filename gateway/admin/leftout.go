@@ -8,7 +8,8 @@ import (
 	"tandem/wire/textapi"
 )
 
-// noRecoveredAdvice is for left-out stores without the cluster that has left them out. They may be all that there is.
+// noRecoveredAdvice is for stores that a recovery has left out, while the recovered nodes do not run. These stores may
+// then have the only copies.
 const noRecoveredAdvice = "keep every data directory, and start the nodes that were recovered. If those are gone for " +
 	"good, or were only a rehearsal on copies, " + recoverAdvice + ". That needs --allow-loss, to give up the writes " +
 	"of the recovered cluster"

@@ -10,11 +10,11 @@ import (
 	"tandem/internal/capability"
 	"tandem/internal/shell"
 	"tandem/shard"
-	"tandem/wire/textapi"
 )
 
 const (
-	// theShards stands for the numbers of the shards that share some advice.
+	// theShards stands for the numbers of the shards in a finding. With it, shards in the same situation get equal
+	// findings, which lossFindings merges before it fills in the numbers.
 	theShards = "{shards}"
 
 	noMajorityAdvice = "make sure that more than half of the nodes run with their data and can reach each other. Only " +
@@ -35,7 +35,7 @@ func CopySilence(survey CopySurvey) string {
 
 // lossFindings returns the advice for those of the shards that have a verdict. Nothing else advises accepting a loss.
 func lossFindings(survey CopySurvey, verdicts []LossReport, shards []int) (findings []api.Finding) {
-	groups := map[api.Finding][]string{}
+	groups := map[api.Finding][]string{} // the numbers of the shards that share a finding
 	for _, v := range verdicts {
 		if !slices.Contains(shards, v.Shard) {
 			continue
@@ -82,11 +82,16 @@ func lossAction(v LossReport, all []LossReport, version uint64) string {
 	// On a new store, the offline command gives all shards of its node to their backups, so it must suit them all.
 	suitsAll := v.leader.Health == string(shard.CopyLost)
 	for _, other := range all {
+		hasOtherLeader := other.view.Leader != v.view.Leader
 		keepsBackup := other.Remedy == string(shard.Promote) && other.Keep.Role == "backup" && len(other.Absent) == 0
-		suitsAll = suitsAll && (keepsBackup || other.view.Leader != v.view.Leader)
+		suitsAll = suitsAll && (hasOtherLeader || keepsBackup)
 	}
 	isUnmeasured := func(c api.ShardCopy) bool { return c.Health == string(shard.CopyUnmeasured) }
+	hasBestSpare := func(other LossReport) bool { return other.choice.Best != nil }
 
+	// The cases are in four groups. No remedy can be trusted while a node cannot report its copy. Next come the remedies
+	// that can be applied now, and then the reasons to wait or to prepare a node. What remains is a cluster that is too
+	// old to accept a loss online, for which stopping one node is better than stopping all.
 	switch remedy := shard.Remedy(v.Remedy); {
 	case v.outdated:
 		return outdatedAdvice
@@ -102,7 +107,7 @@ func lossAction(v LossReport, all []LossReport, version uint64) string {
 			"shards, and check the status again"
 	case len(v.silent) > 0:
 		return condition + "use an empty directory, and check the status again"
-	case remedy == shard.Await && !slices.ContainsFunc(all, func(l LossReport) bool { return l.choice.Best != nil }):
+	case remedy == shard.Await && !slices.ContainsFunc(all, hasBestSpare):
 		return condition + "give any node whose store was replaced or left out an empty directory, and keep the former " +
 			"one, whose users `tandem-node export DIR FILE` reads. Wait until one of the new stores has joined, and " +
 			"check the status again"
@@ -116,7 +121,8 @@ func lossAction(v LossReport, all []LossReport, version uint64) string {
 		"version %d on", condition, recoverAdvice, capability.OnlineLoss)
 }
 
-// lossCondition returns what to try before a verdict's remedy, as the start of a sentence.
+// lossCondition returns what to try before a verdict's remedy, as the start of a sentence that the remedy
+// completes. For example: "start db-1 with its data; only if that is gone for good, ".
 func lossCondition(v LossReport) (condition string) {
 	if v.choice.Obstacle != "" {
 		condition = exportAdvice(v, shell.Word(v.best.Store))
@@ -155,14 +161,14 @@ func absentWith(v LossReport, health shard.CopyHealth) (names []string) {
 	return names
 }
 
-// droppedCopyHints points to the copies that a node has set aside. They cannot lead, but may have lost users.
-func droppedCopyHints(status textapi.Status) []string {
-	copies := uncertainCopies(status)
-	if len(copies) == 0 {
-		return nil
+// exportAdvice says how to save the users of a best copy that cannot lead. store is its path, quoted for a shell.
+func exportAdvice(v LossReport, store string) string {
+	export := "run `tandem-node export --shards " + theShards + " " + store + " FILE`"
+	if v.choice.Best.Running {
+		export = "stop it, " + export + ", keep that directory, and give the node an empty one unless it was drained"
 	}
 
-	return []string{fmt.Sprintf("%s keeps dropped copies (%d), the oldest in %s for %d more minutes: after a loss, "+
-		"bring their users back with `tandem-node export DIR FILE` and `tandem import FILE --on-conflict skip`",
-		status.Node, len(copies), copies[0].Path, copies[0].SecondsLeft/60)}
+	return fmt.Sprintf("the best copy is in a store of %s that cannot return, because %s: %s. Once the shards are "+
+		"served, `tandem import FILE --on-conflict skip` brings the missing users back. After the export, ",
+		v.best.Node, v.choice.Obstacle, export)
 }

@@ -14,7 +14,6 @@ import (
 	"tandem/gateway/metrics"
 	"tandem/gateway/router"
 	"tandem/internal/delays"
-	"tandem/shard"
 	"tandem/wire/certs"
 )
 
@@ -23,7 +22,7 @@ const (
 	spaceInterval   = 10 * time.Second       // between two estimates of the space, for which each node reads some users
 )
 
-// Monitor queries the nodes over their text ports.
+// Monitor builds overviews of the cluster for its subscribers, by querying the nodes over their text ports.
 type Monitor struct {
 	Subscriptions chan Subscription
 	NodeOperation atomic.Pointer[api.NodeOperation] // written by FollowOperation
@@ -32,9 +31,9 @@ type Monitor struct {
 	router      *router.Router
 	aggregators forward.Pool
 	certs       certs.Source
-	exposure    string
+	exposure    string // what unauthenticated clients could do to this gateway, or ""
 	metrics     metrics.Metrics
-	late        *atomic.Pointer[delays.Log] // see admission.Gate
+	late        *atomic.Pointer[delays.Log] // when requests were late
 	log         *slog.Logger
 }
 
@@ -70,12 +69,13 @@ func runMonitor(monitor *Monitor) {
 	ticker := time.NewTicker(refreshInterval)
 
 	var overview api.Overview
-	var latest []byte // the last overview sent; nil if the current subscribers have had none
-	var unservedSince map[int]time.Time
-	var samples []sample
-	var space IndexSurvey
+	var latest []byte                   // the last overview sent; nil if the current subscribers have had none
+	var unservedSince map[int]time.Time // by shard
+	var samples []sample                // of the request metrics, oldest first
+	var space IndexSurvey               // the last one, from which the cluster's size is estimated
 
 	for {
+		// Wait until an overview is due: at the next tick, or for a new subscriber if there is no recent one.
 		tick := ticker.C
 		if len(subscribers) == 0 {
 			tick = nil
@@ -113,18 +113,19 @@ func runMonitor(monitor *Monitor) {
 			continue
 		}
 
+		// Ask the nodes for their copies only if a shard is down, or if a node that has left may still be running.
 		var copies CopySurvey
 		down := slices.ContainsFunc(overview.Shards, isDown)
 		if down || slices.ContainsFunc(overview.Nodes, rejectsStore) {
-			copies = SurveyCopies(Cluster{monitor.router, monitor.certs}, overview.Nodes)
+			copies = SurveyCopies(clusterOf(monitor), overview.Nodes)
 			overview.Hints = append(overview.Hints, RemovedNodeHints(copies, down)...)
 		}
 		overview.Health, overview.Findings = diagnose(&overview, copies, JudgeCopies(copies))
 
-		// A node in trouble would delay the survey, and with it the overview.
+		// Warn if the data takes too much space. A node in trouble would delay the survey, and with it the overview.
 		if !slices.ContainsFunc(overview.Nodes, func(n api.NodeOverview) bool { return n.State != stateLive }) {
 			if time.Since(space.start) > spaceInterval {
-				space = SurveyIndexes(Cluster{monitor.router, monitor.certs}, true, "")
+				space = SurveyIndexes(clusterOf(monitor), true, "")
 			}
 			if warning := ProjectSpace(space).Warning; warning != "" {
 				overview.Hints = append(overview.Hints, warning)
@@ -140,6 +141,7 @@ func runMonitor(monitor *Monitor) {
 		}
 		latest = encoded.Bytes()
 
+		// Only this goroutine sends on these channels, so a send cannot block once the channel is empty.
 		for out := range subscribers {
 			select {
 			case <-out: // discard the previous overview if the subscriber has not read it
@@ -148,16 +150,4 @@ func runMonitor(monitor *Monitor) {
 			out <- latest
 		}
 	}
-}
-
-// ringNames returns the names of the nodes in ring order.
-func ringNames(t *shard.Topology) []string {
-	names := []string{}
-	for _, node := range t.Ring {
-		if slot := shard.SlotAt(t.Slots, node); slot.Status != shard.SlotEmpty {
-			names = append(names, slot.Name)
-		}
-	}
-
-	return names
 }

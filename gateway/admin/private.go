@@ -55,6 +55,7 @@ func SurveyPrivate(cluster Cluster) PrivateSurvey {
 	return survey
 }
 
+// queryPrivate returns the responses of one node. It has an error if a different node responds at that address.
 func queryPrivate(cluster Cluster, slot shard.Slot) (r privateReply) {
 	if slot.Status == shard.SlotEmpty {
 		return r

@@ -19,10 +19,8 @@ import (
 	"tandem/wire/textapi"
 )
 
-const (
-	queryTimeout  = 400 * time.Millisecond // how long a node may take to accept a connection, and then to respond
-	changeTimeout = textapi.ChangeTimeout + surveyTimeout
-)
+// changeTimeout is how long a node may take to respond to a command that changes the cluster state.
+const changeTimeout = textapi.ChangeTimeout + surveyTimeout
 
 // The errors after which a node has certainly not run a command.
 var (
@@ -36,6 +34,10 @@ var (
 type Cluster struct {
 	Router *router.Router
 	Certs  certs.Source
+}
+
+func clusterOf(monitor *Monitor) Cluster {
+	return Cluster{Router: monitor.router, Certs: monitor.certs}
 }
 
 // usedSlots returns the slots that have a node.
@@ -62,7 +64,8 @@ func askEach[T any](slots []shard.Slot, ask func(shard.Slot) T) []T {
 }
 
 // exchange sends commands to a node over a new connection, decodes the response to each into responses, and returns how
-// many succeeded. A rejection with a code is a response, for the caller to handle.
+// many succeeded. A rejection with a code is a response, for the caller to handle. So is the rejection of
+// listConstraints by a release that lacks it, which leaves the list empty.
 func exchange(cluster Cluster, route peer.Route, timeout time.Duration, commands []string, responses ...any) (
 	int, error) {
 	slack := router.Slack(cluster.Router.Views.Load().Nodes)
@@ -107,78 +110,4 @@ func expectedOccupant(cluster Cluster, name string) shard.Occupant {
 	}
 
 	return expected
-}
-
-// nodeReport holds a node's responses to STATUS, SHARDS, REPAIR and UNIQUE LIST, or the reason why there are none.
-type nodeReport struct {
-	Status  textapi.Status
-	Shards  []replicaStatus
-	Repairs []repairStatus
-	Unique  textapi.UniqueList
-	Err     error
-
-	ClockOffset *int64 // from clockOffset
-}
-
-// replicaStatus is an element of the SHARDS response.
-type replicaStatus struct {
-	Shard           int
-	Role, Peer      string
-	LSN, Users, Lag uint64
-	Bytes, RawBytes uint64
-	Error           string
-	Stalled         bool `json:"stands"` // the replica is currently not allowed to serve its shard
-	Recovering      bool // it is Stalled, but not stuck yet; false if the node runs a release that does not report it
-	Scrubbed        time.Time
-	Differs         string
-	Epoch           uint64
-	InSync          bool
-	Building        map[string]float64
-
-	// Releases without witnesses do not report these fields.
-	Replication, Witness string
-	Since                time.Time
-	WhyAlone, NoTakeover string
-}
-
-// repairStatus is an element of the REPAIR response.
-type repairStatus struct {
-	Shard       int
-	Done, ToGo  uint64
-	SecondsLeft float64
-	Snapshot    bool
-	Waits       string
-	NoRoom      *bool // nil if the node runs a release that does not report it
-}
-
-// queryNodes queries all nodes concurrently. It returns their reports indexed by node number, with an empty report for
-// each unused number.
-func queryNodes(monitor *Monitor, slots []shard.Slot) []nodeReport {
-	reports := make([]nodeReport, shard.MaxNodes)
-	copy(reports, askEach(slots, func(slot shard.Slot) nodeReport { return queryNode(monitor, slot) }))
-	return reports
-}
-
-// queryNode queries one node over a new connection.
-func queryNode(monitor *Monitor, slot shard.Slot) nodeReport {
-	if slot.Status == shard.SlotEmpty {
-		return nodeReport{}
-	}
-
-	commands := []string{"STATUS", "SHARDS", "REPAIR"}
-	needed := len(commands) // the report is valid without the constraints
-	if len(monitor.router.Views.Load().Constraints.List) > 0 {
-		commands = append(commands, listConstraints)
-	}
-
-	var r nodeReport
-	asked := time.Now()
-	done, err := exchange(Cluster{monitor.router, monitor.certs}, peer.RouteTo(monitor.router.Book, slot), queryTimeout,
-		commands, &r.Status, &r.Shards, &r.Repairs, &r.Unique)
-	if done < needed {
-		return nodeReport{Err: err}
-	}
-	r.ClockOffset = clockOffset(r.Status.Time, asked)
-
-	return r
 }

@@ -8,7 +8,8 @@ import (
 	"tandem/wire/textapi"
 )
 
-// ProjectSpace estimates the cluster's size from the samples of a survey, with the part that the survey is to add.
+// ProjectSpace estimates the cluster's size from the samples of a survey, including the index or constraint that the
+// request adds.
 func ProjectSpace(survey IndexSurvey) api.IndexProjection {
 	p := api.IndexProjection{Users: countUsers(survey)}
 	space := shard.Space{Parts: map[string]uint64{}, Nodes: len(survey.Reports) + len(survey.Silent),
@@ -22,6 +23,7 @@ func ProjectSpace(survey IndexSurvey) api.IndexProjection {
 		return p
 	}
 
+	// The indexes and constraints, by name, and whether each exists already.
 	enabled := map[string]bool{survey.adding: false}
 	for _, index := range survey.Reports[0].Indexes {
 		enabled[index.Name] = index.Enabled
@@ -33,13 +35,13 @@ func ProjectSpace(survey IndexSurvey) api.IndexProjection {
 		}
 	}
 
-	const replicas = 2
+	// Scale the samples up to all users.
 	for _, r := range survey.Reports {
 		space.JSON += r.Sample.JSON * p.Users / sampled
-		space.Users += replicas * r.Sample.Stored * p.Users / sampled
+		space.Users += replicasPerShard * r.Sample.Stored * p.Users / sampled
 		for name := range enabled {
 			if enabled[name] || name == survey.adding {
-				space.Parts[name] += replicas * sampledBytes(r.Sample, name) * p.Users / sampled
+				space.Parts[name] += replicasPerShard * sampledBytes(r.Sample, name) * p.Users / sampled
 			}
 		}
 	}
@@ -47,7 +49,9 @@ func ProjectSpace(survey IndexSurvey) api.IndexProjection {
 	p.JSONBytes, p.IndexBytes = space.JSON, space.Parts[survey.adding]
 	p.TotalBytes, p.NeedsForce, p.Warning = shard.JudgeSpace(space)
 	p.Ratio = float64(p.TotalBytes) / float64(max(1, p.JSONBytes))
-	p.NeedsForce = p.NeedsForce && !enabled[survey.adding] && !strings.HasSuffix(survey.adding, shard.UniqueSuffix)
+
+	addsIndex := !enabled[survey.adding] && !strings.HasSuffix(survey.adding, shard.UniqueSuffix)
+	p.NeedsForce = p.NeedsForce && addsIndex // a constraint, or an index that exists already, gets only the warning
 
 	return p
 }
@@ -56,10 +60,13 @@ func ProjectSpace(survey IndexSurvey) api.IndexProjection {
 func sampledBytes(sample textapi.IndexSample, name string) uint64 {
 	field, isUnique := strings.CutSuffix(name, shard.UniqueSuffix)
 	_, counted := sample.Exempt[field] // an earlier release does not say how many users have an attribute
-	if !isUnique || sample.Users == 0 || (!counted && field != shard.EmailField) {
+	canEstimate := sample.Users > 0 && (counted || field == shard.EmailField)
+	if !isUnique || !canEstimate {
 		return sample.Indexes[name]
 	}
 
+	// Start from one reservation for each user, which is a little larger than an entry of the group index. Then subtract
+	// the users who need none, and add the further ones of users who need several.
 	all := sample.Indexes[shard.IndexNames[shard.GroupIndex]] + sample.Users*shard.ReservationExtra
 	return all - all*sample.Exempt[field]/sample.Users + all*sample.Further[field]/sample.Users
 }

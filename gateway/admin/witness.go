@@ -25,10 +25,13 @@ func addReplication(s *api.ShardOverview, v shard.View, nodes []router.Node, rep
 	}
 
 	for _, r := range slices.Concat(reports[v.Leader].Shards, reports[v.Backup].Shards) {
-		if r.Shard != s.Shard || r.Epoch < v.Epoch || r.InSync || r.Role != "leader" && r.Role != "backup" {
+		isReplica := r.Shard == s.Shard && (r.Role == "leader" || r.Role == "backup")
+		isOutdated := r.Epoch < v.Epoch || r.InSync
+		if !isReplica || isOutdated {
 			continue
 		}
 
+		// The leader's report comes first, and so takes precedence.
 		if s.Replication == "" {
 			s.Replication = cmp.Or(r.Replication, shard.ReplicationAlone)
 			s.Witness = r.Witness
@@ -61,8 +64,14 @@ type witnessGroup struct {
 	numbers           string // the numbers of all the shards, separated by spaces
 }
 
-// groupWitnessed groups the shards that have a witness. If served is true, it includes only served shards. Otherwise it
-// includes only unserved shards, and omits those that may just be changing leaders.
+// The values of groupWitnessed's argument served.
+const (
+	onlyServed   = true
+	onlyUnserved = false
+)
+
+// groupWitnessed groups either the served or the unserved shards that have a witness. It omits those that may just be
+// changing leaders.
 func groupWitnessed(shards []api.ShardOverview, served bool) (groups []witnessGroup) {
 	for _, s := range shards {
 		if s.Witness == "" || s.Served != served || s.Moving {
@@ -70,11 +79,12 @@ func groupWitnessed(shards []api.ShardOverview, served bool) (groups []witnessGr
 		}
 
 		i := slices.IndexFunc(groups, func(g witnessGroup) bool {
-			sameProblem := served || g.Reason == s.Reason && g.NoTakeover == s.NoTakeover
-			return g.Leader == s.Leader && g.Backup == s.Backup && g.Witness == s.Witness && sameProblem
+			sameProblem := served || (g.Reason == s.Reason && g.NoTakeover == s.NoTakeover)
+			sameNodes := g.Leader == s.Leader && g.Backup == s.Backup && g.Witness == s.Witness
+			return sameNodes && sameProblem
 		})
 		if i < 0 {
-			groups = append(groups, witnessGroup{s, strconv.Itoa(s.Shard)})
+			groups = append(groups, witnessGroup{ShardOverview: s, numbers: strconv.Itoa(s.Shard)})
 		} else {
 			groups[i].numbers += " " + strconv.Itoa(s.Shard)
 		}

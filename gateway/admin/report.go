@@ -1,0 +1,93 @@
+package admin
+
+import (
+	"time"
+
+	"tandem/shard"
+	"tandem/wire/peer"
+	"tandem/wire/textapi"
+)
+
+const (
+	// queryTimeout is how long a node may take to accept a connection for an overview, and then to respond.
+	queryTimeout = 400 * time.Millisecond
+
+	replicasPerShard = 2
+)
+
+// nodeReport holds a node's responses to STATUS, SHARDS, REPAIR and UNIQUE LIST, or the reason why there are none.
+type nodeReport struct {
+	Status  textapi.Status
+	Shards  []replicaStatus
+	Repairs []repairStatus
+	Unique  textapi.UniqueList
+	Err     error
+
+	ClockOffset *int64 // how far the node's wall clock is ahead of ours, in ns; nil if that is unknown
+}
+
+// replicaStatus is an element of the SHARDS response.
+type replicaStatus struct {
+	Shard           int
+	Role, Peer      string
+	LSN, Users, Lag uint64
+	Bytes, RawBytes uint64
+	Error           string
+	Stalled         bool `json:"stands"` // the replica is currently not allowed to serve its shard
+	Recovering      bool // it is Stalled, but not stuck yet; false if the node runs a release that does not report it
+	Scrubbed        time.Time
+	Differs         string
+	Epoch           uint64
+	InSync          bool
+	Building        map[string]float64
+
+	// Releases without witnesses do not report these fields.
+	Replication, Witness string
+	Since                time.Time
+	WhyAlone, NoTakeover string
+}
+
+// repairStatus is an element of the REPAIR response.
+type repairStatus struct {
+	Shard       int
+	Done, ToGo  uint64
+	SecondsLeft float64
+	Snapshot    bool
+	Waits       string
+	NoRoom      *bool // nil if the node runs a release that does not report it
+}
+
+// fractionRepaired returns the progress of a repair. It is always below 1, and 0 if the repair has no figures.
+func fractionRepaired(r repairStatus) float64 { return float64(r.Done) / float64(r.Done+r.ToGo+1) }
+
+// queryNodes queries all nodes concurrently. It returns their reports indexed by node number, with an empty report for
+// each unused number.
+func queryNodes(monitor *Monitor, slots []shard.Slot) []nodeReport {
+	reports := make([]nodeReport, shard.MaxNodes)
+	copy(reports, askEach(slots, func(slot shard.Slot) nodeReport { return queryNode(monitor, slot) }))
+	return reports
+}
+
+// queryNode queries one node over a new connection.
+func queryNode(monitor *Monitor, slot shard.Slot) nodeReport {
+	if slot.Status == shard.SlotEmpty {
+		return nodeReport{}
+	}
+
+	commands := []string{"STATUS", "SHARDS", "REPAIR"}
+	needed := len(commands) // the report is valid without the constraints
+	if len(monitor.router.Views.Load().Constraints.List) > 0 {
+		commands = append(commands, listConstraints)
+	}
+
+	var r nodeReport
+	asked := time.Now()
+	done, err := exchange(clusterOf(monitor), peer.RouteTo(monitor.router.Book, slot), queryTimeout,
+		commands, &r.Status, &r.Shards, &r.Repairs, &r.Unique)
+	if done < needed {
+		return nodeReport{Err: err}
+	}
+	r.ClockOffset = clockOffset(r.Status.Time, asked)
+
+	return r
+}
