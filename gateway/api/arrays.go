@@ -23,6 +23,7 @@ const (
 // Without a constraint, only the users can show that a field is an array. So for a strict query that finds nobody, it
 // may return a probe. The caller runs that, and calls again with the probe's result.
 func CheckArrays(q *ListQuery, constraints []shard.Constraint, users []wire.Record, total uint64) (probe *ListQuery) {
+	// In the second call, the users are the probe's. One that the query itself does not match proves the mistake.
 	if q.isProbed && len(users) > 0 {
 		own := search.NewMatcher(&search.Query{Terms: q.Search.Terms})
 		if !search.Matches(own, (*shard.Record)(&users[0])) { // a user who has only just been written may match both
@@ -35,10 +36,11 @@ func CheckArrays(q *ListQuery, constraints []shard.Constraint, users []wire.Reco
 
 	isFirstPage := q.After == "" && len(q.Search.Above) == 0
 	foundNobody := isFirstPage && len(users) == 0 && total == 0
-	var suspects []branch
+	var suspects []branch // comparisons with = whose field may be an array
 
 	for _, b := range q.branches {
-		if b.Op == "" || !strings.HasPrefix(b.Subject.Text, AttributePrefix) || excludes(b) { // see nearMisses
+		comparesAttribute := b.Op != "" && strings.HasPrefix(b.Subject.Text, AttributePrefix)
+		if !comparesAttribute || excludes(b) { // CheckPage warns of exclusions
 			continue
 		}
 
@@ -87,12 +89,13 @@ func probeOf(q *ListQuery, suspects []branch) *ListQuery {
 
 	end := len(probe.Search.Terms) // the filter's terms come last
 	for _, b := range slices.Backward(q.branches) {
-		end -= len(b.terms)
+		start := end - len(b.terms)
 		if slices.ContainsFunc(suspects, func(s branch) bool { return s.operand == b.operand }) {
-			for i := range b.terms {
-				probe.Search.Terms[end+i].Op = search.Has
+			for i := start; i < end; i++ {
+				probe.Search.Terms[i].Op = search.Has
 			}
 		}
+		end = start
 	}
 
 	return probe

@@ -12,7 +12,8 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// BindFilter replaces each ? that stands for a value in a filter with the next argument.
+// BindFilter replaces each ? that stands for a value in a filter with the next argument. For example, name=? with
+// the argument Ada becomes name="Ada". Whatever an argument contains, it stays one value.
 func BindFilter(filter string, args []any) (string, error) {
 	tokens, err := filterParser.Lex("", strings.NewReader(filter))
 	if err != nil {
@@ -20,8 +21,8 @@ func BindFilter(filter string, args []any) (string, error) {
 	}
 
 	var bound []byte
-	used := 0
-	times := map[int]time.Time{} // by their offsets in bound
+	placeholders := 0
+	times := map[int]time.Time{} // the arguments that are times, by their offsets in bound
 	noteTime := json.WithMarshalers(json.MarshalFunc(func(t time.Time) ([]byte, error) {
 		times[len(bound)] = t
 		return t.UTC().MarshalJSON()
@@ -31,33 +32,25 @@ func BindFilter(filter string, args []any) (string, error) {
 			bound = append(bound, token.Value...)
 			continue
 		}
-		used++
-		if used > len(args) {
-			continue
+		placeholders++
+		if placeholders > len(args) {
+			continue // only count the rest, for the error below
 		}
 
-		value, err := json.Marshal(args[used-1], noteTime)
-		if kind := jsontext.Value(value).Kind(); err != nil || kind == 'n' || kind == '[' || kind == '{' {
-			return "", fmt.Errorf("argument %d: expected a text in UTF-8, a finite number, a boolean or a time", used)
+		value, err := json.Marshal(args[placeholders-1], noteTime)
+		kind := jsontext.Value(value).Kind()
+		isScalar := kind != 'n' && kind != '[' && kind != '{'
+		if err != nil || !isScalar {
+			return "", fmt.Errorf("argument %d: expected a text in UTF-8, a finite number, a boolean or a time", placeholders)
 		}
-
-		// An escaped apostrophe cannot close one that the filter has left open. The other escapes prevent warnings.
-		text := strings.ReplaceAll(string(value), "'", `\u0027`)
-		if strings.ContainsAny(text, "*%") {
-			text = strings.ReplaceAll(text, "*", `\u002a`)
-			text = strings.ReplaceAll(text, "%", `\u0025`)
-		}
-		if onlyDate.MatchString(text) || otherTime.MatchString(text) {
-			text = fmt.Sprintf(`"\u%04x%s`, text[1], text[2:])
-		}
-		bound = append(bound, text...)
+		bound = append(bound, escapeArgument(string(value))...)
 	}
 
 	switch {
-	case used > 0 && slices.ContainsFunc(tokens, func(t lexer.Token) bool { return t.Value == `"` }):
+	case placeholders > 0 && slices.ContainsFunc(tokens, func(t lexer.Token) bool { return t.Value == `"` }):
 		return "", errors.New("expected a closing quote") // an argument would supply it, and its text become syntax
-	case used != len(args):
-		return "", fmt.Errorf("expected %d arguments, one for each ?, found %d", used, len(args))
+	case placeholders != len(args):
+		return "", fmt.Errorf("expected %d arguments, one for each ?, found %d", placeholders, len(args))
 	case len(times) == 0:
 		return string(bound), nil
 	}
@@ -65,4 +58,18 @@ func BindFilter(filter string, args []any) (string, error) {
 	branches, _ := parseBranches(string(bound)) // an invalid filter has none, and its query reports the error
 
 	return respellTimes(string(bound), branches, times), nil
+}
+
+// escapeArgument adds escapes to a JSON value, which do not change its meaning. An escaped apostrophe cannot close one
+// that the filter has left open. The other escapes prevent the warnings about wildcards and times.
+func escapeArgument(text string) string {
+	text = strings.ReplaceAll(text, "'", `\u0027`)
+	text = strings.ReplaceAll(text, "*", `\u002a`)
+	text = strings.ReplaceAll(text, "%", `\u0025`)
+	if onlyDate.MatchString(text) || otherTime.MatchString(text) {
+		first, rest := text[1], text[2:] // after the opening quote
+		text = fmt.Sprintf(`"\u%04x%s`, first, rest)
+	}
+
+	return text
 }

@@ -12,9 +12,12 @@ type Condition struct {
 	Terms   []search.Term // it holds if one of them does; they have no jumps
 	Negated bool          // an odd number of NOTs apply to it
 
-	// The index of the condition to test next. The number of conditions selects the user, and -1 rejects it.
+	// Then and Else are the index of the condition to test next, if this one holds and if it does not. The index after
+	// the last condition selects the user, and rejectIndex rejects it.
 	Then, Else int
 }
+
+const rejectIndex = -1
 
 // ConditionsOf returns the conditions of a filter in their order, or nil if it is invalid.
 func ConditionsOf(filter string) (conditions []Condition) {
@@ -23,19 +26,22 @@ func ConditionsOf(filter string) (conditions []Condition) {
 		return nil
 	}
 
-	index := map[label]int{rejectUser: -1, selectUser: 0}
+	// Number the conditions. A group is no condition, and gets the index of its first one.
+	index := map[label]int{rejectUser: rejectIndex}
+	next := 0
 	for _, b := range branches {
-		index[label(b.Pos.Offset)] = index[selectUser] // a group stands for its first condition
+		index[label(b.Pos.Offset)] = next
 		if b.Group == nil {
-			index[selectUser]++
+			next++
 		}
 	}
+	index[selectUser] = next
 
 	for _, b := range slices.DeleteFunc(branches, func(b branch) bool { return b.Group != nil }) {
 		c := Condition{Terms: b.terms, Negated: b.negated, Then: index[b.holds], Else: index[b.fails]}
 		if b.Op != "" {
 			_, keys, _ := parseField(b.Subject.Text)
-			c.Column = Column{b.Subject.Text, keys}
+			c.Column = Column{Name: b.Subject.Text, Keys: keys}
 		}
 		conditions = append(conditions, c)
 	}

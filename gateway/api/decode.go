@@ -55,6 +55,7 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 	dec := &d.decoder
 	dec.Reset(&d.buffer, jsontext.AllowDuplicateNames(true))
 
+	// Open the object.
 	isObject := dec.PeekKind() == '{'
 	if isObject {
 		_, err = dec.ReadToken()
@@ -65,6 +66,7 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 		return user, 0, nil, syntaxError(err, len(body))
 	}
 
+	// Decode its members. An invalid one does not end the loop, so that the client learns of all its mistakes at once.
 	var nameBuffer [32]byte
 	for isObject && dec.PeekKind() == '"' {
 		quoted, err := dec.ReadValue()
@@ -88,7 +90,7 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 			detail = "unknown field; the application's own data belongs in attributes"
 		case present&bit != 0:
 			detail = "repeated field"
-		case bit == hasMeta:
+		case bit == hasMeta: // ignored, so that a client can send back a user as it has read it
 		case bit == wire.HasAttributes:
 			var fault *attributes.Fault
 			user.Attributes, fault = attributes.Normalize(value)
@@ -115,6 +117,7 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 		}
 	}
 
+	// Close the object, which must be all of the body.
 	if isObject {
 		if _, err := dec.ReadToken(); err != nil {
 			return user, 0, nil, syntaxError(err, len(body))
@@ -127,12 +130,15 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 		return user, 0, []FieldError{{"", "expected an object with id, name, email and group"}}, nil
 	}
 
+	// Check the fields as a whole. The name and the email share one limit, so both are blamed for exceeding it.
+	missing := required &^ present
+	texts := present & (wire.HasName | wire.HasEmail)
 	tooLong := shard.CheckText(user.Name, user.Email) != nil
 	for _, field := range userFields {
 		switch {
-		case required&^present&field.bit != 0:
+		case missing&field.bit != 0:
 			bad = append(bad, FieldError{field.name, "required"})
-		case tooLong && present&field.bit&(wire.HasName|wire.HasEmail) != 0:
+		case tooLong && texts&field.bit != 0:
 			bad = append(bad, FieldError{field.name, TooLongDetail})
 		}
 	}

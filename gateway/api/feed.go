@@ -85,6 +85,7 @@ type FeedProblem struct {
 // DecodeFeedLine decodes one line of the feed. The result shares no memory with the line. Unknown fields and kinds of
 // line are not errors, since a later release may add some.
 func DecodeFeedLine(text []byte) (FeedLine, error) {
+	// Attributes with a \u escape take the slow path, which restores their stored form.
 	if line, ok := scanUserLine(text); ok && !bytes.Contains(line.User.Attributes, []byte(`\u`)) {
 		return line, nil
 	}
@@ -106,7 +107,9 @@ func DecodeFeedLine(text []byte) (FeedLine, error) {
 }
 
 // AppendFeedUser appends a copy, create, update or delete line. wall is the time of the write, in ms since 1970; a copy
-// line has no time. The user always has its id.
+// line has no time. The user always has its id. For example:
+//
+//	{"op":"delete","shard":3,"epoch":1,"lsn":42,"time":"2026-01-31T09:30:00.000Z","user":{"id":"ada"}}
 func AppendFeedUser(b []byte, op string, shard int, r *wire.Record, wall int64, include Include) []byte {
 	b = append(append(b, `{"op":"`...), op...)
 	b = strconv.AppendInt(append(b, `","shard":`...), int64(shard), 10)
@@ -155,7 +158,7 @@ func AppendFeedCheckpoint(b []byte, line FeedLine) []byte {
 		for _, s := range list.shards {
 			b = append(strconv.AppendInt(b, int64(s), 10), ',')
 		}
-		b[len(b)-1] = ']'
+		b[len(b)-1] = ']' // instead of the last comma
 	}
 
 	return append(b, "}\n"...)
@@ -167,4 +170,15 @@ func AppendFeedError(b, problem []byte) []byte {
 	b = append(b, problem[:len(problem)-1]...) // without its newline
 
 	return append(b, "}\n"...)
+}
+
+// AppendFeedPrivate appends the line that names the private attributes, and says whether the users after it have them.
+func AppendFeedPrivate(b []byte, keys []string, included bool) []byte {
+	line, _ := json.Marshal(struct { // the keys are valid UTF-8
+		Op       string   `json:"op"`
+		Keys     []string `json:"keys"`
+		Included bool     `json:"included"`
+	}{OpPrivate, keys, included})
+
+	return append(append(b, line...), '\n')
 }

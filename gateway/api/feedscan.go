@@ -13,8 +13,8 @@ const metaStart = `},"etag":"\"`
 
 // lineScanner reads a line of the feed from left to right.
 type lineScanner struct {
-	rest   []byte
-	failed bool
+	rest   []byte // what has not been read yet
+	failed bool   // some part did not have the expected form; scanning continues, but its results are void
 }
 
 // scanUserLine is a fast path for a line that is formatted exactly as by AppendFeedUser and has no escapes in its id,
@@ -39,12 +39,13 @@ func scanUserLine(text []byte) (line FeedLine, ok bool) {
 	shard := scanNumber(s, `,"shard":`)
 	epoch := scanNumber(s, `,"epoch":`)
 	lsn := scanNumber(s, `,"lsn":`)
-	line.Shard, line.Epoch = int(shard), uint64(epoch)
+	line.Shard = int(shard)
+	line.Epoch = uint64(epoch)
 	line.LSN = uint64(lsn)
 	if line.Op != OpCopy {
 		at := scanText(s, `,"time":"`)
-		s.failed = s.failed || len(at) != len(feedTime) || at[len("2006-01-02T15:04:05")] != '.' ||
-			at[len(at)-1] != 'Z' || line.Time.UnmarshalText(at) != nil
+		isFeedTime := len(at) == len(feedTime) && at[len("2006-01-02T15:04:05")] == '.' && at[len(at)-1] == 'Z'
+		s.failed = s.failed || !isFeedTime || line.Time.UnmarshalText(at) != nil
 	}
 
 	line.User.ID = string(scanText(s, `,"user":{"id":"`))
@@ -58,7 +59,8 @@ func scanUserLine(text []byte) (line FeedLine, ok bool) {
 	end := "}}\n" // of a line without meta
 	if rest, hasMeta := bytes.CutPrefix(s.rest, []byte(metaStart)); hasMeta {
 		tag, rest, closed := bytes.Cut(rest, []byte(`\""`))
-		s.rest, s.failed = rest, s.failed || !closed || !isPlain(tag)
+		s.rest = rest
+		s.failed = s.failed || !closed || !isPlain(tag)
 		line.ETag = `"` + string(tag) + `"`
 		if bytes.HasPrefix(s.rest, []byte(`,"created"`)) {
 			line.Created = string(scanText(s, `,"created":"`))
@@ -80,7 +82,8 @@ func scanAttributes(s *lineScanner) jsontext.Value {
 	}
 
 	end := bytes.LastIndex(rest, []byte(metaStart)) // the attributes may contain the same text
-	if end < 1 || rest[0] != '{' || rest[end-1] != '}' || !jsontext.Value(rest[:end]).IsValid() {
+	hasBraces := end > 0 && rest[0] == '{' && rest[end-1] == '}'
+	if !hasBraces || !jsontext.Value(rest[:end]).IsValid() {
 		s.failed = true
 		return nil
 	}
@@ -114,13 +117,22 @@ func isPlain(text []byte) bool {
 func scanNumber(s *lineScanner, prefix string) int64 {
 	rest, hasPrefix := bytes.CutPrefix(s.rest, []byte(prefix))
 	end := 0
-	for end < len(rest) && (rest[end] >= '0' && rest[end] <= '9' || rest[end] == '-') {
+	for end < len(rest) && (isDigit(rest[end]) || rest[end] == '-') {
 		end++
 	}
+	s.rest = rest[end:]
 
 	n, err := strconv.ParseInt(string(rest[:end]), 10, 64)
-	s.rest = rest[end:]
-	s.failed = s.failed || !hasPrefix || err != nil || rest[0] == '0' && end > 1 || rest[0] == '-' && rest[1] == '0'
+	if !hasPrefix || err != nil {
+		s.failed = true
+		return n
+	}
+
+	hasLeadingZero := rest[0] == '0' && end > 1
+	hasZeroAfterMinus := rest[0] == '-' && rest[1] == '0'
+	s.failed = s.failed || hasLeadingZero || hasZeroAfterMinus
 
 	return n
 }
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }

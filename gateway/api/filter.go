@@ -20,8 +20,8 @@ const (
 // emitTerms and resolveJumps.
 type branch struct {
 	*operand
-	clause       *disjunction // the operand with its alternatives
-	holds, fails label
+	clause       *disjunction  // the operand with its alternatives
+	holds, fails label         // where to continue if the operand holds, and if it does not
 	depth        int           // the parentheses around it
 	negated      bool          // an odd number of NOTs apply to it
 	terms        []search.Term // it holds if one of them does; a group has none, and continues with its first operand
@@ -79,8 +79,8 @@ func parseBranches(text string) ([]branch, error) {
 	return branches, nil
 }
 
-// branchesOf returns the operands of a group, without their own negations. They inherit what they do not set from
-// whole.
+// branchesOf returns the operands of a group, without their own negations. whole is the group's own branch. The
+// operands inherit its depth and its negation, and continue where it does once they have decided the group.
 func branchesOf(group *conjunction, whole branch) (branches []branch) {
 	for i, clause := range group.All {
 		for j, o := range clause.Any {
@@ -122,6 +122,7 @@ func normalize(o *operand, text string) {
 // isNegated reports whether a normalized operand has either NOT or a minus.
 func isNegated(o *operand) bool { return o.Not != o.Minus }
 
+// negate applies a NOT to a branch, by exchanging where it continues.
 func negate(b *branch) {
 	b.holds, b.fails = b.fails, b.holds
 	b.negated = !b.negated
@@ -177,13 +178,14 @@ func emitTerms(branches []branch, text string) error {
 	return nil
 }
 
-// resolveJumps joins the terms of all branches. Jumps only lead forward, so it starts at the end.
+// resolveJumps joins the terms of all branches. A jump is the distance to the term to test next: 0 rejects the user,
+// and a jump past the last term selects it. Jumps only lead forward, so resolveJumps starts at the end.
 func resolveJumps(branches []branch) (terms []search.Term) {
 	remaining := map[label]int{selectUser: 0} // the number of terms from a label on
 	for _, b := range slices.Backward(branches) {
 		for i, t := range slices.Backward(b.terms) {
-			here := len(terms) + 1
-			remaining[rejectUser] = here // a jump of 0 rejects
+			here := len(terms) + 1       // the number of terms from this one on
+			remaining[rejectUser] = here // which makes the distance 0
 			t.Then = uint64(here - remaining[b.holds])
 			t.Else = uint64(here - remaining[b.fails])
 			if i+1 < len(b.terms) { // the branch's next term may hold instead
@@ -202,6 +204,7 @@ func resolveJumps(branches []branch) (terms []search.Term) {
 func emptyFields(branches []branch) (fields []string) {
 	for _, b := range branches {
 		for _, t := range b.terms {
+			// No text is less than the empty one, so <= "" is an equality too, and so is NOT > "".
 			isEquality := t.Op == search.Equal || t.Op == search.Has || t.Op == search.Less|search.Equal
 			if b.negated {
 				isEquality = t.Op == search.NotEqual || t.Op == search.Greater

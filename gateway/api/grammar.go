@@ -19,6 +19,7 @@ type (
 	disjunction struct {
 		Any []*operand `parser:"@@ ('OR' @@)*"`
 	}
+	// An operand has a Group, or a Subject, or a Call. A Subject without an Op is a word to search for.
 	operand struct {
 		Pos     lexer.Position
 		Not     bool         `parser:"@'NOT'?"`
@@ -27,8 +28,8 @@ type (
 		Subject *word        `parser:"| @@"`
 		Op      string       `parser:"  (@Operator"`
 		Values  []*word      `parser:"   (@@ | '(' @@ ('OR' @@)* ')'))?"`
-		Call    string       `parser:"| @Call"` // a function and its field, up to the comma
-		Affix   *word        `parser:"  @@ ')' )"`
+		Call    string       `parser:"| @Call"`    // a function and its field, up to the comma
+		Affix   *word        `parser:"  @@ ')' )"` // the function's second argument
 	}
 	word struct {
 		Pos  lexer.Position
@@ -81,7 +82,8 @@ func rejectFilter(q *ListQuery, text string, err error) FieldError {
 	return FieldError{"filter", fmt.Sprintf("at character %d: %v", q.Position, err)}
 }
 
-// explainSyntax turns an error of filterParser into a filterError.
+// explainSyntax turns an error of filterParser into a filterError. The parser knows only where it stopped, so the cause
+// is guessed from the text on both sides, with the most specific guess first.
 func explainSyntax(text string, err error) error {
 	offset := 0
 	if positioned, ok := errors.AsType[participle.Error](err); ok {
@@ -90,9 +92,10 @@ func explainSyntax(text string, err error) error {
 	before := strings.TrimSpace(text[:offset])
 	rest := text[offset:]
 	followsSign := strings.TrimRight(before, "<>=:") != before
+	quotesLeft := strings.Count(rest, `"`) - strings.Count(rest, `\"`)
 
 	switch {
-	case strings.HasPrefix(rest, `"`) && strings.Count(rest, `"`)-strings.Count(rest, `\"`) == 1:
+	case strings.HasPrefix(rest, `"`) && quotesLeft == 1:
 		return expectedAt(offset, "a closing quote for this one")
 	case followsSign && strings.IndexAny(rest, "<>=") == 0:
 		return expectedAt(offset, "a value; write = for equal, != for not equal, and <= or >= for a bound")

@@ -31,6 +31,8 @@ const maxFieldsBytes = 4096
 const keyPattern = `(?:` + quotedPattern + `|[^\s.,"'\\*~^()\[\]]+)`
 
 var (
+	// nextField matches the first entry of a list of fields. For "attributes.address.city,id", its groups are the name
+	// "attributes", the path ".address.city" and the separator ",".
 	nextField = regexp.MustCompile(`^[\s+]*(\w+)((?:\.` + keyPattern + `)*)\s*(,|$)`)
 	pathKey   = regexp.MustCompile(keyPattern)
 )
@@ -65,31 +67,46 @@ func ParseFields(list string) (Include, []FieldError) {
 	}
 
 	include := Include{Omit: HasID | wire.HasName | wire.HasEmail | wire.HasGroup}
-	user := attributes.Paths{"attributes": {}}
+	user := attributes.Paths{"attributes": {}} // the paths start at the user, so that all attributes can be selected
 	for rest, more := list, true; more; {
 		match := nextField.FindStringSubmatch(rest)
-		valid := match != nil && (match[1] == "attributes" || match[2] == "")
+		if match == nil {
+			return Include{}, invalidField(list, rest)
+		}
+		entry, name := match[0], match[1]
+		path, separator := match[2], match[3]
 
+		valid := true
 		switch {
-		case !valid:
-		case match[1] == "attributes":
-			valid = addPath(user, pathKey.FindAllString(match[1]+match[2], -1))
-		case match[1] == "meta", match[1] == "created", match[1] == "updated":
+		case name == "attributes":
+			valid = addPath(user, pathKey.FindAllString(name+path, -1))
+		case path != "": // only the attributes have keys
+			valid = false
+		case name == "meta", name == "created", name == "updated":
 			include.Meta = true
 		default:
-			bit := fieldBit([]byte(match[1]))
-			include.Omit, valid = include.Omit&^bit, bit != 0
+			bit := fieldBit([]byte(name))
+			include.Omit &^= bit
+			valid = bit != 0
 		}
 		if !valid {
-			at := len([]rune(list)) - len([]rune(rest)) + 1
-			return Include{}, []FieldError{{"fields", fmt.Sprintf("at character %d: expected id, name, email, group, "+
-				"meta, created, updated, attributes or a path such as attributes.address.city, found %.40q", at, rest)}}
+			return Include{}, invalidField(list, rest)
 		}
-		rest, more = rest[len(match[0]):], match[3] == ","
+
+		rest = rest[len(entry):]
+		more = separator == ","
 	}
 	include.Paths = user["attributes"]
 
 	return include, nil
+}
+
+// invalidField returns the error for a list of fields, of which rest is the part from the invalid entry on.
+func invalidField(list, rest string) []FieldError {
+	at := len([]rune(list)) - len([]rune(rest)) + 1
+
+	return []FieldError{{"fields", fmt.Sprintf("at character %d: expected id, name, email, group, "+
+		"meta, created, updated, attributes or a path such as attributes.address.city, found %.40q", at, rest)}}
 }
 
 // Column is one entry of the parameter fields.
@@ -101,13 +118,15 @@ type Column struct {
 // ColumnsOf splits a list that ParseFields accepts.
 func ColumnsOf(list string) (columns []Column) {
 	for match := nextField.FindStringSubmatch(list); match != nil; match = nextField.FindStringSubmatch(list) {
-		keys := pathKey.FindAllString(match[2], -1)
+		name, path := match[1], match[2]
+		keys := pathKey.FindAllString(path, -1)
 		for i, key := range keys {
 			if unquoted, err := jsontext.AppendUnquote(nil, key); err == nil {
 				keys[i] = string(unquoted)
 			}
 		}
-		columns, list = append(columns, Column{match[1] + match[2], keys}), list[len(match[0]):]
+		columns = append(columns, Column{Name: name + path, Keys: keys})
+		list = list[len(match[0]):]
 	}
 
 	return columns
@@ -116,6 +135,7 @@ func ColumnsOf(list string) (columns []Column) {
 // addPath selects the whole value at a path. It reports false if a key is not valid text.
 func addPath(paths attributes.Paths, keys []string) bool {
 	for i, key := range keys {
+		// Spell the key as the stored attributes do: in the normal form of a JSON string, without the quotes.
 		if key[0] != '"' {
 			key = `"` + key + `"`
 		}
@@ -128,7 +148,7 @@ func addPath(paths attributes.Paths, keys []string) bool {
 		switch _, listed := paths[key]; {
 		case paths == nil: // a shorter path has selected all of it
 		case i == len(keys)-1:
-			paths[key] = nil
+			paths[key] = nil // nil selects the whole value
 		case !listed:
 			paths[key] = attributes.Paths{}
 		}

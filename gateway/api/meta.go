@@ -20,19 +20,22 @@ type Meta struct {
 // metaBytes is the usual size of a user's meta as JSON.
 const metaBytes = 120
 
-// appendMeta appends the members of a user's Meta, without braces.
+// appendMeta appends the members of a user's Meta, without braces. For example:
+//
+//	"etag":"\"1-42\"","created":"2026-01-31T09:30:00.000Z","updated":"2026-01-31T09:30:00.000Z"
 func appendMeta(b []byte, r *wire.Record, tagSuffix string) []byte {
 	b = strconv.AppendUint(append(b, `"etag":"\"`...), r.Epoch, 10)
 	b = strconv.AppendUint(append(b, '-'), r.LSN, 10)
 	b = append(append(b, tagSuffix...), `\""`...)
 
+	names := [...]string{`,"created":"`, `,"updated":"`}
 	for i, ms := range [...]int64{r.Created, r.Updated} {
 		if ms == 0 {
 			continue
 		}
 
-		// The time package is fast only for its own layouts, so add the milliseconds here.
-		b = append(b, [...]string{`,"created":"`, `,"updated":"`}[i]...)
+		// The time package is fast only for its own layouts, so replace the final Z with the milliseconds and a Z.
+		b = append(b, names[i]...)
 		b = time.UnixMilli(ms).UTC().AppendFormat(b, time.RFC3339)
 		b = append(b[:len(b)-1], '.', '0'+byte(ms/100%10), '0'+byte(ms/10%10), '0'+byte(ms%10), 'Z', '"')
 	}

@@ -89,7 +89,7 @@ func parseBareWord(w *word, filter string) (string, error) {
 	isField = isField || strings.HasPrefix(w.Text, AttributePrefix)
 
 	switch {
-	case w.literal != w.Text:
+	case w.literal != w.Text: // it is quoted
 		return w.literal, nil
 	case isField && startsWithIn.MatchString(filter[end:]):
 		return "", expectedAt(end, expectedList)
@@ -111,7 +111,8 @@ func parseBareWord(w *word, filter string) (string, error) {
 func checkComparison(field string, o *operand, w *word, filter string) error {
 	op := operators[o.Op]
 	at := w.Pos.Offset
-	isCall := strings.HasPrefix(filter[at+len(w.Text):], "(") && identifier.MatchString(w.Text) && !isBoolean(w)
+	precedesParenthesis := strings.HasPrefix(filter[at+len(w.Text):], "(")
+	isCall := precedesParenthesis && identifier.MatchString(w.Text) && !isBoolean(w)
 	isQuoted := w.literal != w.Text
 
 	switch {
@@ -124,7 +125,7 @@ func checkComparison(field string, o *operand, w *word, filter string) error {
 	case op == search.Has && !isAttributePath(field):
 		return expectedAt(at,
 			`* after the colon of this field; write FIELD="text" to compare it, or only a word to search for it`)
-	case isQuoted:
+	case isQuoted: // the remaining cases are about the syntax of other languages, which quotes rule out
 		return nil
 	case w.Text == "null":
 		return expectedAt(at, "a value; NOT FIELD:* finds the users without one")
@@ -169,6 +170,7 @@ func parseComparison(field string, o *operand, w *word) (search.Term, error) {
 		if err != nil {
 			return t, expectedAt(at, expectedTime)
 		}
+		// The value is in ms since 1970, with the nanoseconds as its fraction.
 		t.Value = fmt.Sprintf("%d.%06d", max(instant.UnixMilli(), 0), instant.Nanosecond()%int(time.Millisecond))
 
 	case isNumberOrBoolean && !isFunction:
@@ -190,7 +192,7 @@ func testsPresence(op search.Op, w *word) bool { return op == search.Has && w.Te
 
 func isBoolean(w *word) bool { return w.Text == "true" || w.Text == "false" }
 
-// isAttributePath reports whether a field, as in a term, is an attribute.
+// isAttributePath reports whether a field, as in a term, is an attribute. Only such a field begins with a quote.
 func isAttributePath(field string) bool { return field[0] == '"' }
 
 // layoutOf returns the layout for a time in a query. A date stands for its start in UTC.

@@ -18,8 +18,10 @@ var (
 	noWildcards      = "there are no wildcards, but " + strings.Join(functions, arguments+" and ") + arguments
 )
 
+// arguments follows the name of a function in messages.
 const arguments = `(FIELD, "text")`
 
+// spellOperators returns the operators that a filter can name, and their names, divided into signs and functions.
 func spellOperators() (byName map[string]search.Op, signs, functions []string) {
 	byName = map[string]search.Op{}
 	for _, o := range search.Operators {

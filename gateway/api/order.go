@@ -54,7 +54,8 @@ func CheckOrder(q *ListQuery, hidden []string, advice string) []FieldError {
 	return nil
 }
 
-// AttributeKeys returns the top-level attributes on which the result of a query depends.
+// AttributeKeys returns the top-level attributes on which the result of a query depends. A plus in the key of a
+// condition may stand for a space, so it returns both readings.
 func AttributeKeys(q *ListQuery) (keys []string) {
 	if key, isAttribute := search.TopKey(q.Search.Order); isAttribute {
 		keys = append(keys, key)

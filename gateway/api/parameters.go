@@ -82,7 +82,7 @@ func ParameterOf(name string) Parameter {
 	return parametersByName[name]
 }
 
-// ParameterNames returns the names of the Parameters of some kinds, or without any of all.
+// ParameterNames returns the names of the Parameters of the given kinds, or of all of them if no kind is given.
 func ParameterNames(kinds ...ParameterKind) (names []string) {
 	for _, p := range Parameters {
 		if len(kinds) == 0 || slices.Contains(kinds, p.Kind) {

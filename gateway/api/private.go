@@ -3,8 +3,6 @@ package api
 import (
 	"net/url"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 )
 
 // PrivatePath is the route that lists the private attributes. A key below it is added by PUT and removed by DELETE.
@@ -15,22 +13,14 @@ type PrivateKeys struct {
 	Keys []string `json:"keys"`
 }
 
-// AddPrivate is the advice in an error's detail, which the command line replaces by its own.
+// AddPrivate is the advice in the error for an order by a private attribute. The command line finds these words in
+// the error's detail, and replaces them with its own flag. An older command may talk to a newer gateway, so keep them.
 const AddPrivate = "add include=private"
 
-// PrivateHeader names the attributes that an aggregator lacks, as by JoinKeys. An earlier release does not send it.
+// PrivateHeader is the header in which an aggregator names the private attributes that it lacks, in the form of
+// JoinKeys. An earlier release does not send it.
 const PrivateHeader = "Tandem-Private"
 
-// JoinKeys returns a list of private attributes in a form that suits a header, and is equal only for equal lists.
+// JoinKeys encodes a list of private attributes for a header, as in "password+token". Two results are equal only if
+// the lists are.
 func JoinKeys(keys []string) string { return url.QueryEscape(strings.Join(keys, " ")) }
-
-// AppendFeedPrivate appends the line that names the private attributes, and says whether the users after it have them.
-func AppendFeedPrivate(b []byte, keys []string, included bool) []byte {
-	line, _ := json.Marshal(struct { // the keys are valid UTF-8
-		Op       string   `json:"op"`
-		Keys     []string `json:"keys"`
-		Included bool     `json:"included"`
-	}{OpPrivate, keys, included})
-
-	return append(append(b, line...), '\n')
-}

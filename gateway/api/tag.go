@@ -72,7 +72,9 @@ func ParseTags(text string, allowWeak bool) (TagList, error) {
 		after = strings.TrimLeft(after, " \t")
 
 		hasControl := strings.ContainsFunc(value, func(c rune) bool { return c <= ' ' || c == 0x7f })
-		if !opened || !closed || hasControl || after != "" && after[0] != ',' {
+		isQuoted := opened && closed
+		endsEntry := after == "" || after[0] == ','
+		if !isQuoted || hasControl || !endsEntry {
 			return TagList{}, fmt.Errorf(`%w: expected * or a list of tags like "1-42", found %q`, ErrInvalidTag, text)
 		}
 		rest = strings.TrimLeft(after, " \t,")
@@ -86,7 +88,8 @@ func ParseTags(text string, allowWeak bool) (TagList, error) {
 
 		// Accept only tags that a gateway could have issued: numbers without leading zeros, and an LSN above 0.
 		canonical := strconv.FormatUint(tag.Position.Epoch, 10) == epoch && strconv.FormatUint(tag.Position.LSN, 10) == lsn
-		valid := canonical && tag.Position.LSN > 0 && (tag.Suffix == "" || len(tag.Suffix) == suffixBytes)
+		suffixFits := tag.Suffix == "" || len(tag.Suffix) == suffixBytes
+		valid := canonical && tag.Position.LSN > 0 && suffixFits
 		if valid && isWeak && !allowWeak {
 			list.OmitsWeak = true
 		} else if valid && !slices.Contains(list.Tags, tag) {

@@ -45,13 +45,21 @@ func spellings(t time.Time) []string {
 
 // respellTimes rewrites a filter's comparisons of attributes so that a time equals each of its spellings. The times are
 // given by their offsets. Indexes and lookups serve the result whenever they serve the original.
+//
+// If A is the sortable spelling of a time and B is another, then:
+//
+//	f=A   becomes  f=(A OR B)
+//	f<=A  becomes  (f<=A OR f=(B))
+//	f>A   becomes  (f>A AND NOT f=(B)), and likewise f!=A
+//	f<A and f>=A stay, because B sorts after A
 func respellTimes(filter string, branches []branch, times map[int]time.Time) string {
 	for _, b := range slices.Backward(branches) { // so that the remaining offsets stay valid
 		var values []string
 		hasTime := false
 		for _, w := range b.Values {
 			if t, isTime := times[w.Pos.Offset]; isTime {
-				values, hasTime = append(values, spellings(t)...), true
+				values = append(values, spellings(t)...)
+				hasTime = true
 			} else {
 				values = append(values, w.Text)
 			}
@@ -60,7 +68,8 @@ func respellTimes(filter string, branches []branch, times map[int]time.Time) str
 			continue
 		}
 
-		field, others := b.Subject.Text, strings.Join(values[1:], " OR ")
+		field := b.Subject.Text
+		others := strings.Join(values[1:], " OR ")
 		comparison := field + b.Op + values[0]
 		switch {
 		case b.Op == "=", b.Op == ":":
@@ -74,7 +83,9 @@ func respellTimes(filter string, branches []branch, times map[int]time.Time) str
 			comparison = "(" + comparison + " AND NOT " + field + "=(" + others + "))"
 		}
 
-		start, last := b.Subject.Pos.Offset, b.Values[len(b.Values)-1]
+		// Replace the text from the field to the last value, or to the parenthesis that closes a list of values.
+		start := b.Subject.Pos.Offset
+		last := b.Values[len(b.Values)-1]
 		rest := filter[last.Pos.Offset+len(last.Text):]
 		if isList := strings.Contains(filter[start+len(field):b.Values[0].Pos.Offset], "("); isList {
 			_, rest, _ = strings.Cut(rest, ")")

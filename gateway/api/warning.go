@@ -36,7 +36,8 @@ var (
 // filterWarning returns the warning about the first doubtful part of a valid filter, if any, and its position.
 func filterWarning(branches []branch, text string) (warning FieldError, position int) {
 	for i, b := range branches {
-		doubt, at := "", b.Subject
+		var doubt string
+		at := b.Subject // the word that the doubt is about
 		switch {
 		case b.Group != nil:
 			continue
@@ -97,8 +98,10 @@ func doubtValue(b branch, w *word) string {
 
 // excludesEither reports whether two branches are like a!=1 OR a!=2.
 func excludesEither(a, b branch) bool {
-	return a.clause == b.clause && excludes(a) && excludes(b) && a.Subject.Text == b.Subject.Text &&
-		a.negated == isNegated(a.operand) // a NOT around both makes the OR an AND
+	areAlternatives := a.clause == b.clause && a.negated == isNegated(a.operand) // a NOT around both makes the OR an AND
+	bothExclude := excludes(a) && excludes(b)
+
+	return areAlternatives && bothExclude && a.Subject.Text == b.Subject.Text
 }
 
 // excludes reports whether a branch selects the users who differ from its values.
@@ -107,14 +110,17 @@ func excludes(b branch) bool { return (b.Op == "!=" && !b.negated) || (b.Op == "
 // doubtWord explains that the word of branch i is searched for, if it looks like a part of a condition.
 func doubtWord(branches []branch, i int, text string) string {
 	const searched = "this is read as a search of names and emails; "
-	b, previous := branches[i], branches[max(i-1, 0)]
+	b := branches[i]
+	isQuoted := b.Subject.literal != b.Subject.Text
 	lower := strings.ToLower(b.Subject.Text)
 	isKeyword := slices.Contains(foreignConnectives, lower) || slices.Contains(foreignOperators, lower)
 	isSign := !strings.ContainsFunc(lower, func(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) })
 
+	// After a comparison, the word may be meant as another value (plan=free OR pro), or as more of it (name=Ada King).
 	var isAlternative, continuesValue bool
-	if n := len(previous.Values); n > 0 {
-		value := previous.Values[n-1]
+	if i > 0 && len(branches[i-1].Values) > 0 {
+		previous := branches[i-1]
+		value := previous.Values[len(previous.Values)-1]
 		between := strings.TrimSpace(text[value.Pos.Offset+len(value.Text) : b.Subject.Pos.Offset])
 		isAlternative = strings.Trim(between, ") -") == "OR"
 		isComplete := value.literal != value.Text || previous.Subject.Text == "group" ||
@@ -125,9 +131,9 @@ func doubtWord(branches []branch, i int, text string) string {
 	switch {
 	case isAlternative:
 		return searched + "write " + expectedList + ", or put the search in parentheses"
-	case b.Subject.literal != b.Subject.Text && strings.Contains(lower, "*"):
+	case isQuoted && strings.Contains(lower, "*"):
 		return `* is read as an ordinary character; leave it out to search for a part, or write \u002a`
-	case b.Subject.literal != b.Subject.Text:
+	case isQuoted:
 		return ""
 	case len(branches) > 1 && (isKeyword || isSign), strings.Contains(lower, "~"):
 		return searched + "write AND, OR or NOT in capitals, compare with " + signList + ", or quote the word"
@@ -154,10 +160,13 @@ func doubtOrder(text string) string {
 
 // nearMisses returns terms that select the users who have a value that a filter excludes, but in an array or with
 // another type. It returns nil if the filter excludes no value of an attribute.
+//
+// Each excluded value gets a pair of terms. If the first holds, the filter has excluded the value as intended, so the
+// second is skipped. Otherwise the second tests for the same text in any form, and selects the user if it holds.
 func nearMisses(branches []branch) (terms []search.Term) {
 	for _, b := range branches {
-		excludesMember := b.Op == ":" && b.negated
-		if (!excludes(b) && !excludesMember) || !strings.HasPrefix(b.Subject.Text, AttributePrefix) {
+		isExclusion := excludes(b) || (b.Op == ":" && b.negated)
+		if !isExclusion || !strings.HasPrefix(b.Subject.Text, AttributePrefix) {
 			continue
 		}
 
@@ -174,7 +183,9 @@ func nearMisses(branches []branch) (terms []search.Term) {
 		}
 	}
 
-	for i := 1; i < len(terms); i += 2 { // any pair suffices
+	// The second term of each pair jumps past the end, which selects the user. The last pair has no next one to continue
+	// with, so it rejects the user instead, with a jump of 0.
+	for i := 1; i < len(terms); i += 2 {
 		terms[i].Then = uint64(len(terms) - i)
 	}
 	if n := len(terms); n > 0 {

@@ -1,0 +1,14 @@
+package api
+
+// ClusterPurge is the response to PUT /purge/{id}.
+type ClusterPurge struct {
+	Nodes []NodePurge `json:"nodes"`
+}
+
+// NodePurge is the progress of a purge on one node.
+type NodePurge struct {
+	Name       string   `json:"name"`
+	State      string   `json:"state"` // as the node reports it, or "unreachable"
+	Detail     string   `json:"detail,omitempty"`
+	NotCovered []string `json:"notCovered,omitempty"`
+}
