@@ -199,7 +199,7 @@ func createIndex(out printer, gateway httpapi.Client, flags indexCreateFlags) er
 		return err
 	}
 
-	all, err := watchIndex(gateway, flags.Name, api.IndexReady, change.Revision, indexPatience, out.Log)
+	all, err := watchIndex(gateway, flags.Name, api.IndexReady, change.Revision, indexTiming, out.Log)
 	text = ""
 	switch status := statusOfIndex(all, flags.Name); {
 	case err != nil:
@@ -264,7 +264,7 @@ func (flags indexDropFlags) Run(out printer, gateway httpapi.Client) error {
 	}
 
 	if flags.waits(false) {
-		if _, err = watchIndex(gateway, flags.Name, api.IndexOff, change.Revision, indexPatience, out.Log); err != nil {
+		if _, err = watchIndex(gateway, flags.Name, api.IndexOff, change.Revision, indexTiming, out.Log); err != nil {
 			return err
 		}
 	}
@@ -281,19 +281,19 @@ func (flags indexDropFlags) Run(out printer, gateway httpapi.Client) error {
 	return printResult(out, change, text, advice)
 }
 
-// patience has the poll interval and the timeouts of "tandem index create".
-type patience struct {
+// watchTiming has the poll interval and the timeouts of "tandem index create".
+type watchTiming struct {
 	poll    time.Duration // pause between two requests
 	absent  time.Duration // max time without progress once the index is ready on every reachable node
 	stalled time.Duration // max time without progress in any other case
 }
 
-var indexPatience = patience{poll: 250 * time.Millisecond, absent: 10 * time.Second, stalled: command.StallTimeout}
+var indexTiming = watchTiming{poll: 250 * time.Millisecond, absent: 10 * time.Second, stalled: command.StallTimeout}
 
 // watchIndex shows the progress of an index until its state is goal, api.IndexReady or api.IndexOff, and returns the
 // last state that it saw. It ignores responses older than the given revision of the cluster state, because they do not
 // include the change yet.
-func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait patience, log io.Writer) (
+func watchIndex(gateway httpapi.Client, name, goal string, revision uint64, wait watchTiming, log io.Writer) (
 	api.ClusterIndexes, error) {
 	ctx, cancel := command.CancelOnSignal()
 	defer cancel()

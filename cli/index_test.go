@@ -116,7 +116,7 @@ func TestCreateNamesTheRedundantIndex(t *testing.T) {
 
 func TestWatchingAnIndexEndsWithoutProgress(t *testing.T) {
 	t.Parallel()
-	for state, wait := range map[string]patience{api.IndexPartial: {stalled: time.Hour}, api.IndexBuilding: {absent: time.Hour}} {
+	for state, wait := range map[string]watchTiming{api.IndexPartial: {stalled: time.Hour}, api.IndexBuilding: {absent: time.Hour}} {
 		stuck := emailIndex(1, state, 32)
 		stuck.Unreachable = []api.NodeFailure{{Node: "db-1", Reason: "refused"}}
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -184,7 +184,7 @@ func requestedChange(nodes nodesCommands, name string) (_ api.NodeChange, _ chan
 
 const (
 	watchPollInterval = 500 * time.Millisecond
-	watchPatience     = 5 * time.Minute // how long the gateway or the cluster may be unavailable
+	maxUnavailable    = 5 * time.Minute // how long the gateway or the cluster may be unavailable
 	settlePolls       = 8               // for how many polls a reason to keep a directory must last before it is reported
 
 	stoppedWatching = "stopped watching, but the operation continues"
@@ -210,11 +210,11 @@ func watchOperation(out printer, gateway httpapi.Client, cluster api.ClusterNode
 			failingSince = time.Time{}
 		case httpapi.IsDenied(err):
 			return command.Exit(exitDenied, fmt.Errorf("%s: %w", stoppedWatching, err))
-		case !failingSince.IsZero() && time.Since(failingSince) > watchPatience:
+		case !failingSince.IsZero() && time.Since(failingSince) > maxUnavailable:
 			return command.Exit(ExitUnreachable, fmt.Errorf("%s: %w", stoppedWatching, err))
 		case failingSince.IsZero():
 			failingSince = time.Now()
-			fmt.Fprintf(out.Log, "cannot read the progress; retrying for up to %s: %q\n", watchPatience, err)
+			fmt.Fprintf(out.Log, "cannot read the progress; retrying for up to %s: %q\n", maxUnavailable, err)
 		}
 		// A lower revision means that only nodes with an outdated cluster state responded to the gateway.
 		if err != nil || latest.Revision < cluster.Revision {

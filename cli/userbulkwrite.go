@@ -26,8 +26,8 @@ const (
 	bulkBatchBytes = 64 << 10
 )
 
-// bulkPatience is how long the writes of a batch are repeated. It outlasts the restart of a gateway or a node.
-const bulkPatience = 30 * time.Second
+// bulkRetryWindow is how long the writes of a batch are repeated. It outlasts the restart of a gateway or a node.
+const bulkRetryWindow = 30 * time.Second
 
 // matchBatch has the writes of some matches, and the id of each.
 type matchBatch struct {
@@ -57,9 +57,9 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 			}
 			unsent -= int64(len(batch.ids))
 			go func() {
-				retrying, cancel := context.WithTimeout(ctx, bulkPatience)
+				retrying, cancel := context.WithTimeout(ctx, bulkRetryWindow)
 				defer cancel()
-				via := bulk.NewSender(postMatches, bulkPatience, func(string) {})
+				via := bulk.NewSender(postMatches, bulkRetryWindow, func(string) {})
 				batch.err = bulk.Send(retrying, via, gateway, batch.writes)
 				finished <- batch
 			}()

@@ -28,7 +28,7 @@ from tandem import Json, Tandem, TandemError
 T = TypeVar("T")
 OLD, NEW = "old password", "new password"
 
-client = Tandem(private=True, patience=120)
+client = Tandem(private=True, retry_for=120)
 
 
 def must(value: T | None) -> T:
@@ -164,7 +164,7 @@ class Flows(unittest.TestCase):
             self.assertRaises(ValueError, service.sign_up, invalid, "Nobody", OLD)
         self.assertRaises(ValueError, service.sign_up, "short@example.org", "Short", "")
 
-        self.assertEqual(must(Tandem(patience=120).get(id))["attributes"], {})
+        self.assertEqual(must(Tandem(retry_for=120).get(id))["attributes"], {})
         for imported in "$2b$10$é", "pbkdf2_sha256$many$salt$key", None:
             overwrite(id, password=imported, failures=None)
             self.assertIsNone(service.log_in(odd, OLD))

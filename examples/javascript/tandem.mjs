@@ -44,16 +44,16 @@ export function isId(text) {
 
 export class Tandem {
   /**
-   * With `withPrivate`, users include their private attributes. Retries end after `patienceMs`.
-   * @param {{url?: string, token?: string, withPrivate?: boolean, patienceMs?: number}} options
+   * With `withPrivate`, users include their private attributes. Retries end after `retryForMs`.
+   * @param {{url?: string, token?: string, withPrivate?: boolean, retryForMs?: number}} options
    */
-  constructor({url = env.TANDEM_GATEWAY, token = env.TANDEM_TOKEN, withPrivate = false, patienceMs = 15000} = {}) {
+  constructor({url = env.TANDEM_GATEWAY, token = env.TANDEM_TOKEN, withPrivate = false, retryForMs = 15000} = {}) {
     this._url = (url || 'http://127.0.0.1:8080').replace(/\/$/, '');
     if (!/^https?:\/\//.test(this._url)) throw new TypeError("the gateway's URL must begin with http:// or https://");
     /** @type {Record<string, string>} */
     this._authorization = token ? {Authorization: 'Bearer ' + token} : {};
     this._include = withPrivate ? 'meta,private' : 'meta';
-    this._patienceMs = patienceMs;
+    this._retryForMs = retryForMs;
     this._stamp = {value: 'new', until: 0}; // the latest one, and until when to use it
   }
 
@@ -106,7 +106,7 @@ export class Tandem {
         const path = `${userPath(user.id)}?include=${this._include}`;
         return userOf(await this.request('PATCH', path, patch, {'If-Match': user.meta.etag}));
       } catch (error) {
-        if (!hasCode(error, 'precondition_failed') || performance.now() - began > this._patienceMs) throw error;
+        if (!hasCode(error, 'precondition_failed') || performance.now() - began > this._retryForMs) throw error;
       }
       await sleep(Math.random() * Math.min(performance.now() - began, 1000)); // spreads competing writers out
       user = await this.get(user.id);
@@ -171,7 +171,7 @@ export class Tandem {
   _begin() {
     const now = performance.now();
     const stamp = now < this._stamp.until ? this._stamp.value : 'new';
-    return {key: randomUUID(), stamp, deadline: now + this._patienceMs, mayHaveRun: false};
+    return {key: randomUUID(), stamp, deadline: now + this._retryForMs, mayHaveRun: false};
   }
 
   /**

@@ -64,8 +64,8 @@ class _Call:
 
 
 class Tandem:
-    def __init__(self, url: str = "", token: str = "", *, private: bool = False, patience: float = 15) -> None:
-        """With `private`, users include their private attributes. Retries end after `patience` seconds."""
+    def __init__(self, url: str = "", token: str = "", *, private: bool = False, retry_for: float = 15) -> None:
+        """With `private`, users include their private attributes. Retries end after `retry_for` seconds."""
         self._url = urlsplit(url or os.environ.get("TANDEM_GATEWAY") or "http://127.0.0.1:8080")
         if self._url.scheme not in ("http", "https"):
             raise ValueError("the gateway's URL must begin with http:// or https://")
@@ -73,7 +73,7 @@ class Tandem:
         self._authorization = {"Authorization": "Bearer " + token} if token else {}
         self.private = private
         self._include = "meta,private" if private else "meta"
-        self._patience = patience
+        self._retry_for = retry_for
         self._stamp = ("new", 0.0)  # the latest one, and until when to use it
         self._idle: dict[int, list[http.client.HTTPConnection]] = {}  # by process: a fork must not share connections
 
@@ -112,7 +112,7 @@ class Tandem:
                 return _user(self.request("PATCH", self._path(user["id"]), patch, condition).json())
             except TandemError as error:
                 waited = time.monotonic() - began
-                if error.code != "precondition_failed" or waited > self._patience:
+                if error.code != "precondition_failed" or waited > self._retry_for:
                     raise
             time.sleep(random.uniform(0, min(waited, 1)))  # spreads competing writers out
             if not (current := self.get(user["id"])):
@@ -166,7 +166,7 @@ class Tandem:
 
     def _begin(self) -> _Call:
         (stamp, until), now = self._stamp, time.monotonic()
-        return _Call(str(uuid.uuid4()), stamp if now < until else "new", now + self._patience)
+        return _Call(str(uuid.uuid4()), stamp if now < until else "new", now + self._retry_for)
 
     def _retry(self, call: _Call, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Response:
         is_write = method not in ("GET", "HEAD")

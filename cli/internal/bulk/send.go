@@ -44,15 +44,15 @@ const QuickRequest = command.RequestTimeout / 5
 type Sender struct {
 	post     func(httpapi.Client, []*Write) error // leaves the writes pending that are to be sent again
 	Note     func(string)
-	patience time.Duration // how long a gateway may be unreachable
+	retryFor time.Duration // how long a gateway may be unreachable
 
 	size    int // how many bytes of users a request may carry; it adapts to the speed of the network
 	maxSize int // an HTTP 413 response lowers it
 }
 
 // NewSender returns a sender that makes each attempt with post, and passes messages for the user to note.
-func NewSender(post func(httpapi.Client, []*Write) error, patience time.Duration, note func(string)) *Sender {
-	return &Sender{post, note, patience, MaxBatchBytes, MaxBatchBytes}
+func NewSender(post func(httpapi.Client, []*Write) error, retryFor time.Duration, note func(string)) *Sender {
+	return &Sender{post, note, retryFor, MaxBatchBytes, MaxBatchBytes}
 }
 
 // Send repeats writes until each has a final state. Under overload this can take many attempts, so only attempts
@@ -85,7 +85,7 @@ func Send(ctx context.Context, s *Sender, gateway httpapi.Client, writes []*Writ
 			continue
 		case !errors.Is(err, httpapi.ErrUnreachable):
 			reached = time.Now()
-		case time.Since(reached) > s.patience:
+		case time.Since(reached) > s.retryFor:
 			return err
 		default:
 			s.Note(unreachableNote(err))
@@ -100,7 +100,7 @@ func Send(ctx context.Context, s *Sender, gateway httpapi.Client, writes []*Writ
 		}
 
 		if err != nil || slices.ContainsFunc(taken, isBusy) {
-			time.Sleep(s.patience / maxRetries)
+			time.Sleep(s.retryFor / maxRetries)
 		}
 	}
 
