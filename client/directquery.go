@@ -83,8 +83,13 @@ func (t directTransport) query(ctx context.Context, values url.Values, goal quer
 	}
 
 	router.ExplainScan(r, &job)
-	if job.Err != nil {
-		return Page{}, 0, jobError(ctx, t.life, &job)
+	switch err := job.Err; {
+	case errors.Is(err, router.ErrScanRefused):
+		return Page{}, 0, Error{Class: ErrScanRefused, Detail: api.RefusedScan(job.Result.Scan)}
+	case router.IsFinal(err), errors.Is(err, router.ErrEmptyValue), errors.Is(err, router.ErrLargeFilter):
+		return Page{}, 0, Error{Class: ErrInvalid, Detail: err.Error()}
+	case err != nil:
+		return Page{}, 0, Error{Class: failureClass(ctx, t.life), Detail: err.Error()}
 	}
 
 	users := make([]User, len(job.Result.Users))
@@ -94,18 +99,6 @@ func (t directTransport) query(ctx context.Context, values url.Values, goal quer
 	source := sourceOf(string(job.Result.Source), job.Result.Scan)
 
 	return Page{Users: users, Next: job.Result.Next, Source: source}, int(job.Result.Total), nil
-}
-
-// jobError returns the Error of a query whose job has failed.
-func jobError(ctx, life context.Context, job *router.Job) error {
-	switch err := job.Err; {
-	case errors.Is(err, router.ErrScanRefused):
-		return Error{Class: ErrScanRefused, Detail: api.RefusedScan(job.Result.Scan)}
-	case router.IsFinal(err), errors.Is(err, router.ErrEmptyValue), errors.Is(err, router.ErrLargeFilter):
-		return Error{Class: ErrInvalid, Detail: err.Error()}
-	}
-
-	return Error{Class: failureClass(ctx, life), Detail: job.Err.Error()}
 }
 
 // queryClaim returns the claim of a job's next step, and how long it may wait. That wait is part of the job's time.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -138,7 +139,10 @@ func take(ctx, life context.Context, c claim, wait time.Duration) (grant, *route
 		if limited.Err() != nil {
 			g.idle = nil // there is no wave to keep
 			giveBack(g, nil)
-			class := failureClass(ctx, life)
+			class := cmp.Or(ctx.Err(), ErrUnavailable)
+			if life.Err() != nil {
+				class = ErrClosed
+			}
 			return grant{}, nil, Error{Class: class, Detail: "not sent: too many requests are in flight"}
 		}
 	}

@@ -114,7 +114,16 @@ func (c Codec) AppendFrame(b []byte, m *Message) []byte {
 
 	// Encode the body. Writes to a bytes.Buffer cannot fail.
 	layout := c.layouts[m.Kind]
-	_ = enc.EncodeArrayLen(leadingElements + countElements(m.Kind, layout, c.version))
+	elements := leadingElements
+	for i := range layout {
+		if inVersion(&layout[i], c.version) {
+			elements++
+		}
+	}
+	if hasChecksum[m.Kind] {
+		elements++
+	}
+	_ = enc.EncodeArrayLen(elements)
 	_ = enc.EncodeUint(uint64(m.Kind))
 	_ = enc.EncodeUint(m.ID)
 	for i := range layout {

@@ -92,7 +92,8 @@ func purge(node *bus.Node, handles *bus.Replicas, wiring *Wiring, began time.Tim
 			}
 		}
 
-		if arrived, rebuilt = compareCopies(before, after); !arrived {
+		arrived, rebuilt = compareCopies(before, after)
+		if !arrived {
 			break
 		}
 	}

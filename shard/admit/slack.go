@@ -5,7 +5,7 @@ import "time"
 // The constants of a Slack. Times are in ns.
 const (
 	idleDelay   = int64(10 * time.Millisecond) // the longest delay that occurs on a quiet machine
-	delayWeight = 4                            // with decayDivisor, the sum grows only if delays fill a fortieth of the time
+	delayWeight = 4                            // so the sum grows only if delays fill a fortieth of the time
 	maxSlack    = int64(time.Second)
 
 	// The sum of the delays falls by a tenth of the time that passes, or faster if it would otherwise outlast calmFor.
