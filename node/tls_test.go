@@ -3,10 +3,13 @@ package main
 import (
 	"bufio"
 	"crypto/tls"
+	"encoding/json"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -169,7 +172,54 @@ func TestCertificateRolesAreEnforced(t *testing.T) {
 	if r, err := status.QueryReadiness(configs[0]); err != nil || !r.Ready {
 		t.Errorf("health check: got %+v, error %v; want ready", r, err)
 	}
+	testEveryCommand(t, at, map[string]certs.Pair{"gateway": gateway, "debug": debug, "node": second})
 	testRevocation(t, wirings[0], gateway)
+}
+
+// testEveryCommand sends each text command that HELP lists with the certificate of each role in shown. The expected
+// roles repeat the table of package admin on purpose: a new command fails here until somebody has confirmed its roles.
+func testEveryCommand(t *testing.T, address string, shown map[string]certs.Pair) {
+	allowed := map[string][]string{}
+	for roles, names := range map[string]string{
+		"gateway debug node": "HELP,PING,READY,STATUS,SHARDS,REPAIR,NODES,MOVES,COPIES,INDEX LIST,INDEX SAMPLE," +
+			"INDEX ESTIMATE,UNIQUE LIST,UNIQUE SAMPLE,PRIVATE LIST",
+		"debug node": "CONNS,VIEW,WATCH,GET,COUNT,LIST,WAL,DIGEST,VERIFY",
+		"gateway": "PURGE,CHANGE,REJOIN,PROMOTE,REVIVE,INDEX CREATE,INDEX DROP,UNIQUE CREATE,UNIQUE FORCE,UNIQUE DROP," +
+			"PRIVATE ADD,PRIVATE REMOVE",
+	} {
+		for name := range strings.SplitSeq(names, ",") {
+			allowed[name] = strings.Fields(roles)
+		}
+	}
+
+	ask := func(role, line string) string {
+		conn := callWith(t, address, shown[role])
+		defer conn.Close()
+		fmt.Fprintln(conn, line)
+		text, err := bufio.NewReader(conn).ReadString('\n')
+		if err != nil {
+			t.Fatalf("%s, %s: %v", role, line, err)
+		}
+		return text
+	}
+
+	var help map[string]string
+	if err := json.Unmarshal([]byte(ask("debug", "HELP")), &help); err != nil || len(help) != len(allowed) {
+		t.Errorf("HELP lists %d commands, error %v; this test knows the roles of %d", len(help), err, len(allowed))
+	}
+
+	commandName := regexp.MustCompile(`^[A-Z]+( [A-Z]+)?`)
+	for usage := range help {
+		name := commandName.FindString(usage)
+		for role := range shown {
+			// The role is checked before the arguments, and no command accepts these, so nothing changes.
+			text := ask(role, name+" x x x x")
+			refused := strings.Contains(text, "certificate of the role") || strings.Contains(text, "nobody may")
+			if refused == slices.Contains(allowed[name], role) {
+				t.Errorf("%s, %s: got %s, want it allowed for exactly %v", role, name, text, allowed[name])
+			}
+		}
+	}
 }
 
 // testRevocation checks that a connected client is limited to its role, and is disconnected when its certificate is

@@ -1,245 +1,207 @@
 package admin
 
 import (
-	"bufio"
-	"encoding/json"
-	"fmt"
-	"io"
-	"net"
-	"strconv"
+	"slices"
 	"strings"
-	"time"
 
-	"tandem/internal/ndjson"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/index"
 )
 
-// maxLine is the max length of a command line in bytes.
-const maxLine = 1024
-
 // anyArgs, as the value of command.args, means that the handler checks the number of arguments itself.
 const anyArgs = -1
 
+// access says who may run a command when TLS is on. Without TLS, anybody may run a command of any valid access. The
+// zero value is invalid, and refuses everybody.
+type access int
+
+const (
+	anyRole     access = iota + 1 // the command changes nothing, and shows no user data
+	debugRole                     // it inspects a node in depth; a node's certificate counts as one of this role
+	gatewayRole                   // it changes something, so it must pass a gateway's tokens and audit log
+)
+
+// availability says from when on a command works. The zero value is invalid.
+type availability int
+
+const (
+	always      availability = iota + 1 // even while the node opens its data, or waits for the rest of a new cluster
+	onceStarted                         // the command queries loops that do not run before then
+)
+
 // command describes a text command.
 type command struct {
-	usage, help string
-	args        int  // number of arguments, or anyArgs
-	long        bool // the response may be large, so it occupies a slot of Wiring.LongResponses until it is written
-	// health is set for a read-only command that exposes no user data. Gateways may run such commands. These commands,
-	// except NODES, COPIES, INDEX, UNIQUE and PRIVATE, also work before the node has started.
-	health bool
-	// tool is set if the command changes something. With TLS only gateways may run such a command, so tool names the
-	// command line that an operator should use instead.
-	tool string
+	name        string // one word, or a subject and an action, as in "INDEX LIST"
+	usage, help string // what HELP shows
+	args        int    // number of arguments, or anyArgs
+
+	who  access       // required
+	when availability // required
+	tool string       // required with gatewayRole: the command line that an operator should use instead
+
+	long bool // the response may be large, so it occupies a slot of Wiring.LongResponses until it is written
 	run  func(wiring *bus.Wiring, args []string) any
 }
 
-// commands are the text commands by name, except HELP. A name may have two words. The map is never modified.
-var commands = map[string]command{
-	"PING":  {usage: "PING", help: "responds PONG once this node is serving", health: true, run: handlePing},
-	"READY": {usage: "READY", help: "readiness, and any failing checks", health: true, run: handleReady},
-	"STATUS": {usage: "STATUS", help: "this node's store, readiness, Raft state, connections and request counts",
-		health: true, run: handleStatus},
-	"VIEW": {usage: "VIEW", help: "leader, backup and witness of every shard", long: true, run: handleView},
-	"SHARDS": {usage: "SHARDS", help: "role, log position and user count of each local replica",
-		long: true, health: true, run: handleShards},
-	"GET":   {usage: "GET id", help: "a user, from the local replica", args: 1, run: handleGet},
-	"COUNT": {usage: "COUNT", help: "number of users in the local replicas, by role", run: handleCount},
-	"LIST": {usage: "LIST offset limit", help: "users of the shards that this node leads, in list order",
-		args: 2, long: true, run: handleList},
-	"REPAIR": {usage: "REPAIR", help: "the backups that this node is repairing: remaining writes, rate, time left",
-		long: true, health: true, run: handleRepair},
-	"WAL": {usage: "WAL shard lsn n", help: "n entries of a shard's WAL, starting at an LSN",
-		args: 3, long: true, run: handleWAL},
-	"CONNS": {usage: "CONNS", help: "the open connections", long: true, run: handleConns},
-	"DIGEST": {usage: "DIGEST shard", help: "user count, log position and hash of a local replica",
-		args: 1, long: true, run: handleDigest},
-	"VERIFY": {usage: "VERIFY shard", help: "compares a local replica's indexes with its users, and rebuilds a wrong one",
-		args: 1, long: true, run: handleVerify},
-	"PURGE": {usage: "PURGE id", help: "erases deleted users from this node's files; choose any id, " +
-		"and repeat it to see progress",
-		args: 1, tool: "tandem purge", run: handlePurge},
-	"NODES": {usage: "NODES", help: "the cluster's nodes, and any operation that adds, drains or replaces one",
-		long: true, health: true, run: handleNodes},
-	"MOVES": {usage: "MOVES", help: "the replicas that this node is copying to other nodes, " +
-		"with their progress and the reason for any stall",
-		health: true, run: handleMoves},
-	"CHANGE": {usage: changeUsage, help: "changes the cluster's nodes; \"tandem nodes\" makes further checks first",
-		args: anyArgs, tool: "tandem nodes", run: handleChange},
-	"REJOIN": {usage: "REJOIN", help: "restarts a node that has left the cluster with a new store, so that it can be " +
-		"added again",
-		tool: "tandem nodes add", run: handleRejoin},
-	"COPIES": {usage: "COPIES", help: "the position, users and health of whatever this node has of each shard",
-		long: true, health: true, run: handleCopies},
-	"PROMOTE": {usage: promoteUsage, help: "lets a copy lead although it lacks writes; \"tandem accept-loss\" finds " +
-		"the best one first",
-		args: 3, tool: "tandem accept-loss", run: handlePromote},
-	"REVIVE": {usage: reviveUsage, help: "restarts this node on a replaced or set-aside store, which joins again",
-		args: 2, tool: "tandem accept-loss", run: handleRevive},
-	"INDEX LIST": {usage: "INDEX LIST", help: "each index, with its progress and size on the local replicas",
-		long: true, health: true, run: handleIndexList},
-	"INDEX SAMPLE": {usage: "INDEX SAMPLE", help: "the size of some local users as JSON, on disk, and in each index",
-		long: true, health: true, run: sampler(index.CheckName, false)},
-	"INDEX ESTIMATE": {usage: "INDEX ESTIMATE name", help: "like INDEX SAMPLE, with an index that does not exist yet",
-		args: 1, long: true, health: true, run: sampler(index.CheckName, false)},
-	"INDEX CREATE": {usage: "INDEX CREATE name", help: "enables an index; \"tandem index\" checks its size first",
-		args: 1, tool: "tandem index", run: changer(index.CheckName, stepIndex, true)},
-	"INDEX DROP": {usage: "INDEX DROP name", help: "disables an index, and deletes its records",
-		args: 1, tool: "tandem index", run: changer(index.CheckName, stepIndex, false)},
-	"UNIQUE LIST": {usage: "UNIQUE LIST", help: "each unique constraint, with this node's progress in checking it",
-		long: true, health: true, run: handleUniqueList},
-	"UNIQUE SAMPLE": {usage: "UNIQUE SAMPLE field", help: "like INDEX SAMPLE, and how many of those users lack the field",
-		args: 1, long: true, health: true, run: sampler(shard.CheckConstraint, true)},
-	"UNIQUE CREATE": {usage: "UNIQUE CREATE field", help: "makes email or attributes.KEY unique, or repeats its check",
-		args: 1, tool: "tandem index", run: changer(shard.CheckConstraint, constraintStep(true), true)},
-	"UNIQUE FORCE": {usage: "UNIQUE FORCE field", help: "like UNIQUE CREATE, even if that removes all options",
-		args: 1, tool: "tandem index", run: changer(shard.CheckConstraint, constraintStep(false), true)},
-	"UNIQUE DROP": {usage: "UNIQUE DROP field", help: "drops a unique constraint, and deletes its reservations",
-		args: 1, tool: "tandem index", run: changer(shard.CheckConstraint, constraintStep(false), false)},
-	"PRIVATE LIST": {usage: "PRIVATE LIST", help: "the private attributes, and the shards that this node serves as leader",
-		long: true, health: true, run: handlePrivateList},
-	"PRIVATE ADD": {usage: "PRIVATE ADD key", help: "makes an attribute private; \"tandem private\" waits for its effect",
-		args: 1, tool: "tandem private", run: changer(shard.CheckPrivate, stepPrivate, true)},
-	"PRIVATE REMOVE": {usage: "PRIVATE REMOVE key", help: "makes a private attribute public again",
-		args: 1, tool: "tandem private", run: changer(shard.CheckPrivate, stepPrivate, false)},
-	"WATCH": {usage: WatchUsage, help: "streams events, one per line: views, repairs, health and optionally writes",
-		args: anyArgs, run: handleWatch},
+// commands are the text commands, in the order in which errors list them. HELP is not among them: it shows this table
+// to anybody, at any time. The table never changes.
+var commands = []command{
+	// The state of this node.
+	{name: "PING", usage: "PING", who: anyRole, when: always, run: handlePing,
+		help: "responds PONG once this node is serving"},
+	{name: "READY", usage: "READY", who: anyRole, when: always, run: handleReady,
+		help: "readiness, and any failing checks"},
+	{name: "STATUS", usage: "STATUS", who: anyRole, when: always, run: handleStatus,
+		help: "this node's store, readiness, Raft state, connections and request counts"},
+	{name: "SHARDS", usage: "SHARDS", who: anyRole, when: always, long: true, run: handleShards,
+		help: "role, log position and user count of each local replica"},
+	{name: "REPAIR", usage: "REPAIR", who: anyRole, when: always, long: true, run: handleRepair,
+		help: "the backups that this node is repairing: remaining writes, rate, time left"},
+	{name: "CONNS", usage: "CONNS", who: debugRole, when: always, long: true, run: handleConns,
+		help: "the open connections"},
+	{name: "VIEW", usage: "VIEW", who: debugRole, when: onceStarted, long: true, run: handleView,
+		help: "leader, backup and witness of every shard"},
+	{name: "WATCH", usage: WatchUsage, args: anyArgs, who: debugRole, when: onceStarted, run: handleWatch,
+		help: "streams events, one per line: views, repairs, health and optionally writes"},
+
+	// Its data.
+	{name: "GET", usage: "GET id", args: 1, who: debugRole, when: onceStarted, run: handleGet,
+		help: "a user, from the local replica"},
+	{name: "COUNT", usage: "COUNT", who: debugRole, when: onceStarted, run: handleCount,
+		help: "number of users in the local replicas, by role"},
+	{name: "LIST", usage: "LIST offset limit", args: 2, who: debugRole, when: onceStarted, long: true, run: handleList,
+		help: "users of the shards that this node leads, in list order"},
+	{name: "WAL", usage: "WAL shard lsn n", args: 3, who: debugRole, when: onceStarted, long: true, run: handleWAL,
+		help: "n entries of a shard's WAL, starting at an LSN"},
+	{name: "DIGEST", usage: "DIGEST shard", args: 1, who: debugRole, when: onceStarted, long: true, run: handleDigest,
+		help: "user count, log position and hash of a local replica"},
+	{name: "VERIFY", usage: "VERIFY shard", args: 1, who: debugRole, when: onceStarted, long: true, run: handleVerify,
+		help: "compares a local replica's indexes with its users, and rebuilds a wrong one"},
+	{name: "PURGE", usage: "PURGE id", args: 1, who: gatewayRole, when: onceStarted, tool: "tandem purge",
+		run:  handlePurge,
+		help: "erases deleted users from this node's files; choose any id, and repeat it to see progress"},
+
+	// The cluster's nodes.
+	{name: "NODES", usage: "NODES", who: anyRole, when: onceStarted, long: true, run: handleNodes,
+		help: "the cluster's nodes, and any operation that adds, drains or replaces one"},
+	{name: "MOVES", usage: "MOVES", who: anyRole, when: always, run: handleMoves,
+		help: "the replicas that this node is copying to other nodes, with their progress and the reason for any stall"},
+	{name: "CHANGE", usage: changeUsage, args: anyArgs, who: gatewayRole, when: onceStarted, tool: "tandem nodes",
+		run: handleChange, help: "changes the cluster's nodes; \"tandem nodes\" makes further checks first"},
+	{name: "REJOIN", usage: "REJOIN", who: gatewayRole, when: onceStarted, tool: "tandem nodes add", run: handleRejoin,
+		help: "restarts a node that has left the cluster with a new store, so that it can be added again"},
+
+	// Accepting a loss.
+	{name: "COPIES", usage: "COPIES", who: anyRole, when: onceStarted, long: true, run: handleCopies,
+		help: "the position, users and health of whatever this node has of each shard"},
+	{name: "PROMOTE", usage: promoteUsage, args: 3, who: gatewayRole, when: onceStarted, tool: "tandem accept-loss",
+		run:  handlePromote,
+		help: "lets a copy lead although it lacks writes; \"tandem accept-loss\" finds the best one first"},
+	{name: "REVIVE", usage: reviveUsage, args: 2, who: gatewayRole, when: onceStarted, tool: "tandem accept-loss",
+		run: handleRevive, help: "restarts this node on a replaced or set-aside store, which joins again"},
+
+	// Indexes, unique constraints and private attributes.
+	{name: "INDEX LIST", usage: "INDEX LIST", who: anyRole, when: onceStarted, long: true, run: handleIndexList,
+		help: "each index, with its progress and size on the local replicas"},
+	{name: "INDEX SAMPLE", usage: "INDEX SAMPLE", who: anyRole, when: onceStarted, long: true,
+		run:  sampler(index.CheckName, asIndex),
+		help: "the size of some local users as JSON, on disk, and in each index"},
+	{name: "INDEX ESTIMATE", usage: "INDEX ESTIMATE name", args: 1, who: anyRole, when: onceStarted, long: true,
+		run: sampler(index.CheckName, asIndex), help: "like INDEX SAMPLE, with an index that does not exist yet"},
+	{name: "INDEX CREATE", usage: "INDEX CREATE name", args: 1, who: gatewayRole, when: onceStarted,
+		tool: "tandem index", run: changer(index.CheckName, stepIndex, toCreate),
+		help: "enables an index; \"tandem index\" checks its size first"},
+	{name: "INDEX DROP", usage: "INDEX DROP name", args: 1, who: gatewayRole, when: onceStarted, tool: "tandem index",
+		run: changer(index.CheckName, stepIndex, toDrop), help: "disables an index, and deletes its records"},
+	{name: "UNIQUE LIST", usage: "UNIQUE LIST", who: anyRole, when: onceStarted, long: true, run: handleUniqueList,
+		help: "each unique constraint, with this node's progress in checking it"},
+	{name: "UNIQUE SAMPLE", usage: "UNIQUE SAMPLE field", args: 1, who: anyRole, when: onceStarted, long: true,
+		run:  sampler(shard.CheckConstraint, asConstraint),
+		help: "like INDEX SAMPLE, and how many of those users lack the field"},
+	{name: "UNIQUE CREATE", usage: "UNIQUE CREATE field", args: 1, who: gatewayRole, when: onceStarted,
+		tool: "tandem index", run: changer(shard.CheckConstraint, constraintStep(keepingOptions), toCreate),
+		help: "makes email or attributes.KEY unique, or repeats its check"},
+	{name: "UNIQUE FORCE", usage: "UNIQUE FORCE field", args: 1, who: gatewayRole, when: onceStarted,
+		tool: "tandem index", run: changer(shard.CheckConstraint, constraintStep(forcing), toCreate),
+		help: "like UNIQUE CREATE, even if that removes all options"},
+	{name: "UNIQUE DROP", usage: "UNIQUE DROP field", args: 1, who: gatewayRole, when: onceStarted,
+		tool: "tandem index", run: changer(shard.CheckConstraint, constraintStep(forcing), toDrop),
+		help: "drops a unique constraint, and deletes its reservations"},
+	{name: "PRIVATE LIST", usage: "PRIVATE LIST", who: anyRole, when: onceStarted, long: true, run: handlePrivateList,
+		help: "the private attributes, and the shards that this node serves as leader"},
+	{name: "PRIVATE ADD", usage: "PRIVATE ADD key", args: 1, who: gatewayRole, when: onceStarted,
+		tool: "tandem private", run: changer(shard.CheckPrivate, stepPrivate, toCreate),
+		help: "makes an attribute private; \"tandem private\" waits for its effect"},
+	{name: "PRIVATE REMOVE", usage: "PRIVATE REMOVE key", args: 1, who: gatewayRole, when: onceStarted,
+		tool: "tandem private", run: changer(shard.CheckPrivate, stepPrivate, toDrop),
+		help: "makes a private attribute public again"},
 }
 
-// ErrorResponse is the response to a command that failed or was rejected.
-type ErrorResponse struct {
-	Error    string `json:"error"`
-	Expected string `json:"expected,omitempty"` // what the client should do instead
-}
+// What lookUp and checkRequest need to know about the table. None of it ever changes.
+var (
+	commandsByName  = byName(commands)
+	helpByUsage     = helpTexts(commands)
+	actionsOf       = actionsBySubject(commands)
+	allCommands     = strings.Join(firstWords(commands, anyRole, debugRole, gatewayRole), ", ") + ", HELP"
+	gatewayCommands = alternatives(firstWords(commands, anyRole, gatewayRole))
+)
 
-// Line returns the response as JSON, without a newline.
-func (e ErrorResponse) Line() string {
-	text, _ := json.Marshal(e) // two strings always marshal
-	return string(text)
-}
-
-// Serve responds to the commands on a text connection, with one JSON line each, until the client stops sending. If
-// isGateway is set, the client has a gateway's certificate, and may run only the commands that have health or tool set.
-func Serve(wiring *bus.Wiring, raw net.Conn, in *bufio.Reader, isGateway bool) {
-	wiring.ConnEvents <- bus.ConnEvent{Raw: raw,
-		Info: bus.ConnInfo{Remote: raw.RemoteAddr().String(), Protocol: "lines"}}
-
-	for {
-		_ = raw.SetReadDeadline(time.Now().Add(bus.IdleTimeout))
-		line, err := in.ReadSlice('\n')
-		wiring = wiring.Current.Load() // start-up may have published new wiring since the last command
-		text := strings.TrimSpace(string(line))
-
-		var response any
-		holdsSlot := false
-		switch {
-		case err == bufio.ErrBufferFull || len(text) > maxLine:
-			response = ErrorResponse{fmt.Sprintf("line is longer than %d bytes", maxLine),
-				"one command per line; HELP lists them"}
-			err = io.EOF
-		case isHTTP(text):
-			_, _ = io.WriteString(raw, httpResponse(wiring.Config.Name))
-			return
-		case text != "":
-			response, holdsSlot = execute(wiring, text, isGateway)
-		}
-
-		if subscriber, ok := response.(bus.Watcher); ok {
-			_ = streamEvents(&wiring.Events, raw, subscriber) // returns only when the connection is finished
-			return
-		}
-
-		var writeErr error
-		if response != nil {
-			_ = raw.SetWriteDeadline(time.Now().Add(bus.WriteStallTimeout))
-			writeErr = json.NewEncoder(ndjson.Writer{To: raw}).Encode(response)
-		}
-		if holdsSlot {
-			<-wiring.LongResponses
-		}
-		if err != nil || writeErr != nil {
-			return
-		}
-	}
-}
-
-// execute authorizes and runs one command. If holdsSlot is true, the caller must release a slot of
-// wiring.LongResponses after it has written the response.
-func execute(wiring *bus.Wiring, text string, isGateway bool) (response any, holdsSlot bool) {
-	words := strings.Fields(text)
-	name := strings.ToUpper(words[0])
-	args := words[1:]
-
-	if name == "HELP" {
-		help := map[string]string{"HELP": "this list"}
-		for _, c := range commands {
-			help[c.usage] = c.help
-		}
-		return help, false
+func byName(table []command) map[string]command {
+	named := map[string]command{}
+	for _, c := range table {
+		named[c.name] = c
 	}
 
-	if len(args) > 0 {
-		if both := name + " " + strings.ToUpper(args[0]); commands[both].run != nil {
-			name, args = both, args[1:]
+	return named
+}
+
+// helpTexts returns the response to HELP.
+func helpTexts(table []command) map[string]string {
+	texts := map[string]string{"HELP": "this list"}
+	for _, c := range table {
+		texts[c.usage] = c.help
+	}
+
+	return texts
+}
+
+// actionsBySubject lists the commands of two words by their first, as in "PRIVATE LIST, PRIVATE ADD key or …".
+func actionsBySubject(table []command) map[string]string {
+	usages := map[string][]string{}
+	for _, c := range table {
+		if subject, _, hasAction := strings.Cut(c.name, " "); hasAction {
+			usages[subject] = append(usages[subject], c.usage)
 		}
 	}
 
-	c, known := commands[name]
-	needsViews := name == "NODES" || name == "COPIES" || strings.HasPrefix(name, "INDEX ") ||
-		strings.HasPrefix(name, "UNIQUE ") || strings.HasPrefix(name, "PRIVATE ")
-	switch {
-	case name == "INDEX":
-		return ErrorResponse{fmt.Sprintf("INDEX needs an action, found %q", strings.Join(args, " ")),
-			"INDEX LIST, INDEX SAMPLE, INDEX ESTIMATE name, INDEX CREATE name or INDEX DROP name"}, false
-	case name == "UNIQUE":
-		return ErrorResponse{fmt.Sprintf("UNIQUE needs an action, found %q", strings.Join(args, " ")),
-			"UNIQUE LIST, UNIQUE SAMPLE field, UNIQUE CREATE field, UNIQUE FORCE field or UNIQUE DROP field"}, false
-	case name == "PRIVATE":
-		return ErrorResponse{fmt.Sprintf("PRIVATE needs an action, found %q", strings.Join(args, " ")),
-			"PRIVATE LIST, PRIVATE ADD key or PRIVATE REMOVE key"}, false
-	case !known:
-		return ErrorResponse{fmt.Sprintf("unknown command %q", words[0]),
-			"one of PING, READY, STATUS, VIEW, SHARDS, GET, COUNT, LIST, WAL, REPAIR, CONNS, DIGEST, WATCH, PURGE, " +
-				"NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, REVIVE, INDEX, UNIQUE, PRIVATE, VERIFY, HELP"}, false
-	case c.tool != "" && wiring.Certs.On() && !isGateway:
-		return ErrorResponse{"only a certificate of the role gateway allows " + name,
-			"the command \"" + c.tool + "\" instead"}, false
-	case isGateway && !c.health && c.tool == "":
-		return ErrorResponse{"a certificate of the role gateway does not allow " + name,
-			"PING, READY, STATUS, SHARDS, REPAIR, NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, REVIVE, INDEX, UNIQUE, " +
-				"PRIVATE or PURGE, or a certificate of the role debug"}, false
-	case c.args != anyArgs && len(args) != c.args:
-		takes := shard.Quantity(c.args, "argument")
-		return ErrorResponse{fmt.Sprintf("%s takes %s, found %d", name, takes, len(args)), c.usage}, false
-	case !wiring.Started && (!c.health && name != "CONNS" || needsViews): // the loops to query are not running yet
-		return ErrorResponse{
-			Error: "this node has not opened its data yet, or is waiting for the other nodes of a new cluster"}, false
-	case !c.long:
-		return c.run(wiring, args), false
+	lists := map[string]string{}
+	for subject, list := range usages {
+		lists[subject] = alternatives(list)
 	}
 
-	select {
-	case wiring.LongResponses <- struct{}{}:
-		return c.run(wiring, args), true
-	case <-time.After(bus.WriteStallTimeout):
-		return ErrorResponse{fmt.Sprintf("%d commands with large responses are already running",
-			cap(wiring.LongResponses)), "a retry in a moment"}, false
+	return lists
+}
+
+// firstWords returns the distinct first words of the commands that have one of the given kinds of access.
+func firstWords(table []command, who ...access) []string {
+	var words []string
+	for _, c := range table {
+		word, _, _ := strings.Cut(c.name, " ")
+		if slices.Contains(who, c.who) && !slices.Contains(words, word) {
+			words = append(words, word)
+		}
 	}
+
+	return words
 }
 
-// isHTTP reports whether text is an HTTP request line, sent to this port by mistake.
-func isHTTP(text string) bool {
-	words := strings.Fields(text)
-	return len(words) == 3 && strings.HasPrefix(words[2], "HTTP/")
-}
+// alternatives joins one or more choices, as in "a, b or c".
+func alternatives(choices []string) string {
+	last := len(choices) - 1
+	if last == 0 {
+		return choices[0]
+	}
 
-// httpResponse returns a 400 response that points an HTTP client to the gateway.
-func httpResponse(node string) string {
-	body := `{"title":"Not REST","status":400,"detail":"this is the wire port of node ` + node +
-		`; REST is served by the gateway, by default on port 8080"}` + "\n"
-
-	return "HTTP/1.1 400 Bad Request\r\nContent-Type: application/problem+json\r\nConnection: close\r\n" +
-		"Content-Length: " + strconv.Itoa(len(body)) + "\r\n\r\n" + body
+	return strings.Join(choices[:last], ", ") + " or " + choices[last]
 }

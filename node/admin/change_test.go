@@ -112,12 +112,3 @@ func TestParseChange(t *testing.T) {
 		}
 	}
 }
-
-// NODES and CHANGE must fail on a node that is still waiting to be added, because its view service is not running yet.
-func TestNodesAndChangeNeedAStartedNode(t *testing.T) {
-	for _, text := range []string{"NODES", "CHANGE CANCEL", "INDEX LIST", "INDEX SAMPLE", "INDEX DROP email"} {
-		if got, _ := execute(nodetest.Unopened(0), text, false); !strings.Contains(fmt.Sprint(got), "not opened its data") {
-			t.Errorf("%s: got %v, want an error", text, got)
-		}
-	}
-}

@@ -69,6 +69,12 @@ const (
 	samplePacedFor = 700 * time.Millisecond
 )
 
+// What a sampler takes its argument for.
+const (
+	asConstraint = true
+	asIndex      = false
+)
+
 // sampler returns the handler that measures the sizes of a sample of users. It takes the first users of each local
 // replica in turn, until the sample is large enough. Its argument, if any, counts as a constraint if addsUnique is set,
 // and otherwise as an index.
@@ -141,9 +147,15 @@ func sampler(check func(name string) error, addsUnique bool) func(*bus.Wiring, [
 // when the command began.
 type changeStep func(first, now *views.State, name string, create bool) ([]byte, *textapi.IndexResult)
 
-// changer returns the handler that creates or drops an index or a constraint. The handler proposes the change until a
-// newer cluster state shows it. It does so even if nothing seems to need a change, because this node's copy of the
-// cluster state may be outdated.
+// The values of changer's parameter create.
+const (
+	toCreate = true
+	toDrop   = false
+)
+
+// changer returns the handler that creates or drops an index, a constraint or a private attribute. The handler proposes
+// the change until a newer cluster state shows it. It does so even if nothing seems to need a change, because this
+// node's copy of the cluster state may be outdated.
 func changer(check func(name string) error, step changeStep, create bool) func(*bus.Wiring, []string) any {
 	return func(wiring *bus.Wiring, args []string) any {
 		if err := check(args[0]); err != nil {

@@ -44,6 +44,12 @@ func handleUniqueList(wiring *bus.Wiring, _ []string) any {
 	return list
 }
 
+// The values of constraintStep's parameter.
+const (
+	keepingOptions = true
+	forcing        = false
+)
+
 // constraintStep returns the changeStep of a constraint. Creating one that is not verified repeats its check. With
 // keepOptions, it refuses to remove all options of a field, which a tool that does not know of them would otherwise do.
 // Nor does it then remove shard.Each, without which every write of an array would fail.
