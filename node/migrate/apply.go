@@ -29,7 +29,7 @@ func Apply(plan Plan) error {
 		return err
 	}
 
-	db, err := openDatabase(plan.dir, false)
+	db, err := openDatabase(plan.dir, readWrite)
 	if err != nil {
 		return err
 	}

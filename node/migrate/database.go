@@ -26,9 +26,16 @@ type database struct {
 	read     *grocksdb.ReadOptions
 }
 
-// openDatabase opens the database in a directory. If readOnly is set, RocksDB replays its WAL into memory and changes
-// no file.
-func openDatabase(dir string, readOnly bool) (database, error) {
+// openMode says whether a database may be changed.
+type openMode int
+
+const (
+	readWrite openMode = iota
+	readOnly           // RocksDB replays its WAL into memory, and changes no file
+)
+
+// openDatabase opens the database in a directory.
+func openDatabase(dir string, mode openMode) (database, error) {
 	table := grocksdb.NewDefaultBlockBasedTableOptions()
 	table.SetFilterPolicy(grocksdb.NewBloomFilterFull(10))
 	table.SetBlockSize(16 << 10)
@@ -61,7 +68,7 @@ func openDatabase(dir string, readOnly bool) (database, error) {
 
 	var rocks *grocksdb.DB
 	var handles []*grocksdb.ColumnFamilyHandle
-	if readOnly {
+	if mode == readOnly {
 		rocks, handles, err = grocksdb.OpenDbForReadOnlyColumnFamilies(options, dir, names, perFamily, false)
 	} else {
 		rocks, handles, err = grocksdb.OpenDbColumnFamilies(options, dir, names, perFamily)
@@ -105,16 +112,21 @@ func get(db database, family, key string) ([]byte, error) {
 	return bytes.Clone(value.Data()), nil
 }
 
+// scanMode says how a scan treats range deletions. In RocksDB 7.8, an iterator that applies them silently skips the
+// rest of a level when the first block of a file is unreadable.
+type scanMode int
+
+const (
+	liveKeys scanMode = iota // applies range deletions, and so may hide a read error
+	rawKeys                  // reports every error, but also returns keys that a range deletion has deleted
+)
+
 // scan calls visit with every key and value of a column family, both valid during the call only.
-//
-// In RocksDB 7.8, an iterator that applies range deletions silently skips the rest of a level when the first block of a
-// file is unreadable. If raw is set, scan ignores range deletions. It then reports every error, but also returns keys
-// that a range deletion has deleted.
-func scan(db database, family string, raw bool, visit func(key, value []byte) error) error {
+func scan(db database, family string, mode scanMode, visit func(key, value []byte) error) error {
 	options := grocksdb.NewDefaultReadOptions()
 	defer options.Destroy()
 	options.SetFillCache(false)
-	options.SetIgnoreRangeDeletions(raw)
+	options.SetIgnoreRangeDeletions(mode == rawKeys)
 
 	it := db.rocks.NewIteratorCF(options, db.families[family])
 	defer it.Close()

@@ -61,7 +61,7 @@ func run(o Options) error {
 // edit writes changes to the database in a directory.
 func edit(t *testing.T, dir string, changes ...change) {
 	t.Helper()
-	db, err := openDatabase(dir, false)
+	db, err := openDatabase(dir, readWrite)
 	must(t, err)
 	defer closeDatabase(db)
 
@@ -71,13 +71,13 @@ func edit(t *testing.T, dir string, changes ...change) {
 // dump returns all keys of a database, as "family/key", with their values.
 func dump(t *testing.T, dir string) map[string]string {
 	t.Helper()
-	db, err := openDatabase(dir, true)
+	db, err := openDatabase(dir, readOnly)
 	must(t, err)
 	defer closeDatabase(db)
 
 	all := map[string]string{}
 	for family := range db.families {
-		must(t, scan(db, family, false, func(key, value []byte) error {
+		must(t, scan(db, family, liveKeys, func(key, value []byte) error {
 			all[family+"/"+string(key)] = string(value)
 			return nil
 		}))

@@ -116,7 +116,7 @@ func TestCountsAreVerified(t *testing.T) {
 // In RocksDB 7.8.3, an iterator ends without an error if the first block of a level's second file is unreadable.
 func TestAnUnreadableBlockInALaterFileIsFound(t *testing.T) {
 	dir := savedNode(t, "db-0")
-	db, err := openDatabase(dir, false)
+	db, err := openDatabase(dir, readWrite)
 	must(t, err)
 
 	family := db.families["shard-03"]
@@ -187,7 +187,7 @@ func TestKeysOfFormat1AreConverted(t *testing.T) {
 
 	must(t, run(Options{Dir: dir}))
 
-	db, err := openDatabase(dir, true)
+	db, err := openDatabase(dir, readOnly)
 	must(t, err)
 	defer closeDatabase(db)
 	got, err := verifyShard(db, 0)

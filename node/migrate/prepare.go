@@ -1,7 +1,6 @@
 package migrate
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/internal/proc"
 	"tandem/node/store"
 	"tandem/shard"
 )
@@ -27,10 +25,10 @@ type Options struct {
 
 // Plan is a verified migration that has not been written yet.
 type Plan struct {
-	Done     bool // the directory needs no migration; Format is then the only other field set
-	Format   int  // if Done: the format that the directory already has
-	Identity store.Identity
-	Shards   []Shard
+	Done     bool           // the directory needs no migration; Format is then the only other field set
+	Format   int            // if Done: the format that the directory already has
+	Identity store.Identity // in the new format
+	Shards   []Shard        // the replicas that the node holds
 
 	dir      string
 	sequence uint64 // RocksDB's last sequence number when the plan was made
@@ -43,6 +41,12 @@ type change struct {
 	value       []byte
 }
 
+func put(family, key string, value []byte) change {
+	return change{family: family, key: key, value: value}
+}
+
+func remove(family, key string) change { return change{family: family, key: key} }
+
 // Prepare verifies a data directory and plans its migration. It changes no file. It returns ErrCorrupt if
 // verification fails.
 func Prepare(o Options) (Plan, error) {
@@ -54,16 +58,17 @@ func Prepare(o Options) (Plan, error) {
 	if format >= store.Format && format <= store.NewestFormat {
 		return Plan{Done: true, Format: format}, nil
 	}
-	if err != nil && format != store.MigratableFormat {
+	if err != nil && format != store.MigratableFormat { // CheckFormat rejects the old format too
 		return Plan{}, err
 	}
 
-	db, err := openDatabase(o.Dir, true)
+	db, err := openDatabase(o.Dir, readOnly)
 	if err != nil {
 		return Plan{}, withRemedy(err)
 	}
 	defer closeDatabase(db)
 
+	// Find out which node this is, and read what is not in a shard.
 	old, err := readIdentity(db)
 	if err != nil {
 		return Plan{}, withRemedy(err)
@@ -91,6 +96,7 @@ func Prepare(o Options) (Plan, error) {
 		return Plan{}, err
 	}
 
+	// Verify each shard, unless it is already known to be corrupt.
 	var failures []string
 	for _, number := range held {
 		s := Shard{Number: number, Corruption: marked[number]}
@@ -129,6 +135,7 @@ func Prepare(o Options) (Plan, error) {
 		plan.Identity.Store = uuid.NewString()
 	}
 
+	// Translate Raft's state, and plan the new identity along with it.
 	member, err := store.MemberID(position, plan.Identity)
 	if err != nil {
 		return Plan{}, err
@@ -145,8 +152,8 @@ func Prepare(o Options) (Plan, error) {
 	}
 
 	plan.changes = append(plan.changes, raft...)
-	plan.changes = append(plan.changes, change{defaultFamily, identityKey, identity},
-		change{defaultFamily, startCounterKey, nil})
+	plan.changes = append(plan.changes, put(defaultFamily, identityKey, identity),
+		remove(defaultFamily, startCounterKey))
 
 	return plan, nil
 }
@@ -173,87 +180,4 @@ func withRemedy(err error) error {
 
 	return fmt.Errorf("%w; nothing was changed. Restore this directory from a copy. Or move it away, migrate the "+
 		"other nodes, and start this node with an empty directory, which it then rebuilds from its neighbours", err)
-}
-
-// Keys of the default column family.
-const (
-	identityKey     = "facts"
-	startCounterKey = "life" // format 2's count of process starts; format 5 uses another key
-)
-
-// targetFormat is the format that this package writes.
-const targetFormat = 5
-
-// oldIdentity is the identity of a data directory in format 2.
-type oldIdentity struct {
-	Format  int    `json:"format"`
-	Cluster string `json:"cluster"`
-	Node    string `json:"node"`
-	Nodes   int    `json:"nodes"`
-	Shards  int    `json:"shards"`
-	Store   string `json:"store"`
-}
-
-// readIdentity reads the identity of a database of format 2.
-func readIdentity(db database) (oldIdentity, error) {
-	var old oldIdentity
-	value, err := get(db, defaultFamily, identityKey)
-	if err != nil {
-		return old, err
-	}
-
-	if err := json.Unmarshal(value, &old); err != nil || old.Format != store.MigratableFormat {
-		return old, fmt.Errorf("%w: expected the data directory's identity record in format %d, found %q", ErrCorrupt,
-			store.MigratableFormat, value)
-	}
-
-	return old, shard.CheckLayout(shard.Layout{Nodes: old.Nodes, Shards: old.Shards})
-}
-
-// findPosition returns the node's position in the ring and the shards that it holds. Format 2 does not record the
-// position, so it is inferred from the shards in the database: each position has a different set of shards.
-func findPosition(db database, layout shard.Layout) (position int, held []int, err error) {
-	for position := range layout.Nodes {
-		held := []int{}
-		matches := true
-		for s := range layout.Shards {
-			first, second := shard.Pair(layout, s)
-			holds := first == position || second == position
-			if holds {
-				held = append(held, s)
-			}
-			matches = matches && holds == (db.families[fmt.Sprintf(shardFamily, s)] != nil)
-		}
-
-		if matches && db.families[raftFamily] != nil {
-			return position, held, nil
-		}
-	}
-
-	return 0, nil, fmt.Errorf("%w: its shards match none of the %d nodes, probably because a start was "+
-		"interrupted: start and stop the older program on this directory once, then migrate it",
-		store.ErrDataDir, layout.Nodes)
-}
-
-// convertIdentity returns the identity in format 5. It rejects node and cluster names that were valid in format 2 but
-// no longer are; o.Node and o.Cluster can supply new names.
-func convertIdentity(old oldIdentity, position int, o Options) (store.Identity, error) {
-	node := cmp.Or(o.Node, old.Node)
-	cluster := cmp.Or(o.Cluster, old.Cluster)
-	if err := cmp.Or(proc.CheckName("--name", node), proc.CheckName("--cluster", cluster)); err != nil {
-		return store.Identity{}, fmt.Errorf("%w: pass a valid name with that flag, and use that name to start the "+
-			"cluster", err)
-	}
-
-	names := make([]string, old.Nodes)
-	names[position] = node
-
-	return store.Identity{
-		Format:  targetFormat,
-		Cluster: cluster,
-		Node:    node,
-		Ring:    store.PartialRing(names, node),
-		Shards:  old.Shards,
-		Store:   old.Store,
-	}, nil
 }

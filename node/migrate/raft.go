@@ -28,6 +28,8 @@ const (
 	newStateFormat = 2
 	clusterVersion = 3 // protocol version after a migration; the cluster raises it by itself
 	proposalFields = 6 // how many numbers encode one proposed view
+	viewFields     = 4 // how many numbers encode one view in the cluster state
+	startFields    = 2 // how many numbers encode one start of a node's process
 )
 
 // readRaft returns Raft's saved state by key. The state fits in memory: snapshots truncate Raft's log to a few hundred
@@ -37,7 +39,7 @@ func readRaft(db database) (map[string][]byte, error) {
 
 	// Ignore range deletions, so that the scan reports every read error. That is safe because Raft's column family
 	// never had a range deletion.
-	err := scan(db, raftFamily, true, func(key, value []byte) error {
+	err := scan(db, raftFamily, rawKeys, func(key, value []byte) error {
 		saved[string(key)] = bytes.Clone(value)
 		return nil
 	})
@@ -53,7 +55,7 @@ func convertRaft(saved map[string][]byte, layout shard.Layout, member uint64) ([
 	var converted []views.SavedEntry
 	for _, key := range slices.Sorted(maps.Keys(saved)) {
 		if saved[snapshotKey] == nil {
-			changes = append(changes, change{raftFamily, key, nil})
+			changes = append(changes, remove(raftFamily, key))
 			continue
 		}
 
@@ -69,7 +71,7 @@ func convertRaft(saved map[string][]byte, layout shard.Layout, member uint64) ([
 			return nil, fmt.Errorf("key %q: %w", key, err)
 		}
 
-		changes = append(changes, change{raftFamily, key, value})
+		changes = append(changes, put(raftFamily, key, value))
 		converted = append(converted, views.SavedEntry{Key: key, Value: value})
 	}
 
@@ -116,22 +118,28 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 		return nil, err
 	}
 
-	const head = 5
-	replacedCount := len(old) - head - layout.Nodes - 4*layout.Shards
+	// The positions of the first numbers in the old state.
+	const (
+		formatAt  = 0
+		indexAt   = 1
+		lengthsAt = 2
+		membersAt = 5
+	)
+
+	replacedCount := len(old) - membersAt - layout.Nodes - viewFields*layout.Shards
 	lengths := []uint64{uint64(layout.Nodes), uint64(layout.Shards), uint64(replacedCount)}
-	if replacedCount < 0 || old[0] != oldStateFormat || !slices.Equal(old[2:head], lengths) {
+	if replacedCount < 0 || old[formatAt] != oldStateFormat || !slices.Equal(old[lengthsAt:membersAt], lengths) {
 		return nil, fmt.Errorf("expected a cluster state of format %d with %d nodes and %d shards in the Raft snapshot",
 			oldStateFormat, layout.Nodes, layout.Shards)
 	}
 
-	members := old[head : head+layout.Nodes]
-	rest := old[head+layout.Nodes:]
-	replaced := rest[:replacedCount]
+	members := old[membersAt : membersAt+layout.Nodes]
+	replacedAndViews := old[membersAt+layout.Nodes:]
+	replaced := replacedAndViews[:replacedCount]
 	for _, id := range slices.Concat(members, replaced) {
 		if node := shard.NodeOf(id); node < 0 || node >= layout.Nodes {
 			return nil, fmt.Errorf("the saved cluster state is corrupt: the Raft snapshot lists the member id %x, which "+
-				"belongs to none of the %d nodes",
-				id, layout.Nodes)
+				"belongs to none of the %d nodes", id, layout.Nodes)
 		}
 	}
 
@@ -143,11 +151,12 @@ func convertSnapshot(value []byte, layout shard.Layout) ([]byte, error) {
 
 	// Format 2 did not record each node's latest process start and protocol version, so leave them zero. Each node
 	// announces both when it next starts.
-	unknownStarts := make([]uint64, 3*layout.Nodes)
-	numbers := []uint64{newStateFormat, old[1], clusterVersion, binary.BigEndian.Uint64(incarnation[:8]),
+	starts := make([]uint64, startFields*layout.Nodes)
+	versions := make([]uint64, layout.Nodes)
+	head := []uint64{newStateFormat, old[indexAt], clusterVersion, binary.BigEndian.Uint64(incarnation[:8]),
 		binary.BigEndian.Uint64(incarnation[8:])}
 
-	data, err := msgpack.Marshal(slices.Concat(numbers, lengths, members, unknownStarts, rest))
+	data, err := msgpack.Marshal(slices.Concat(head, lengths, members, starts, versions, replacedAndViews))
 	if err != nil {
 		return nil, err
 	}

@@ -1,17 +1,11 @@
 package migrate
 
 import (
-	"cmp"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"strings"
 
-	"tandem/node/internal/durable"
 	"tandem/node/store"
 	"tandem/shard"
 )
@@ -28,6 +22,12 @@ const (
 	oldPositionKey = "mp" // epoch and LSN of the last write, 8 bytes each
 )
 
+// Sizes in the keys and values above, in bytes.
+const (
+	nameSize   = 2 // of the name that a key begins with
+	numberSize = 8 // of an epoch, an LSN or a count
+)
+
 // errMismatch reports data that passes its checksums but is not what a node writes.
 var errMismatch = errors.New("inconsistent data")
 
@@ -37,9 +37,9 @@ type Shard struct {
 	Users      uint64
 	Corruption string // why the replica must not be served; empty if it is intact
 
-	last    uint64 // LSN of the replica's last write; 0 if it has none, or has only part of a snapshot
-	counts  store.Buckets
-	oldKeys []string // the keys of format 1 that the shard still has
+	last    uint64        // LSN of the replica's last write; 0 if it has none, or has only part of a snapshot
+	counts  store.Buckets // the stored number of users in each bucket
+	oldKeys []string      // the keys of format 1 that the shard still has
 }
 
 // verifyShard reads a whole shard, and checks its users against the stored count of each bucket.
@@ -48,29 +48,12 @@ func verifyShard(db database, number int) (Shard, error) {
 	s := Shard{Number: number}
 
 	// First read every block with range deletions ignored: only such a scan is certain to report an unreadable block.
-	if err := scan(db, family, true, func(_, _ []byte) error { return nil }); err != nil {
+	if err := scan(db, family, rawKeys, func(_, _ []byte) error { return nil }); err != nil {
 		return s, err
 	}
 
-	// Read the bucket counts with point lookups. The iterator's results are checked against these counts, so the counts
-	// must not come from the iterator.
-	keys := []string{oldPositionKey}
-	for _, prefix := range []string{oldBucketKey, bucketKey} {
-		for bucket := range len(s.counts) {
-			keys = append(keys, prefix+string([]byte{byte(bucket)}))
-		}
-	}
-	for _, key := range keys {
-		value, err := get(db, family, key)
-		if err != nil {
-			return s, err
-		}
-		if value == nil {
-			continue
-		}
-		if err := addMeta(&s, key, value); err != nil {
-			return s, err
-		}
+	if err := readMeta(db, family, &s); err != nil {
+		return s, err
 	}
 
 	// The shard has no completed write. If it has users, they are from an incomplete snapshot, and the node drops them
@@ -81,20 +64,23 @@ func verifyShard(db database, number int) (Shard, error) {
 
 	var found store.Buckets
 	epochs := 0
-	err := scan(db, family, false, func(key, value []byte) error {
+	err := scan(db, family, liveKeys, func(key, value []byte) error {
 		if _, isUser := shard.KeyID(key); isUser {
-			found[key[1]]++
+			bucket := key[1]
+			found[bucket]++
 			if _, err := store.DecodeValue(value); err != nil {
 				return fmt.Errorf("%w: key %q: %w", errMismatch, key, err)
 			}
 			return nil
 		}
 
-		switch name := string(key[:min(len(key), 2)]); {
-		case name == epochKey && len(key) == 10 && len(value) == 8:
+		name := string(key[:min(len(key), nameSize)])
+		suffixSize := len(key) - nameSize
+		switch {
+		case name == epochKey && suffixSize == numberSize && len(value) == numberSize:
 			epochs++
-		case (name == bucketKey || name == oldBucketKey) && len(key) == 3:
-		case (name == windowKey || name == oldPositionKey) && len(key) == 2:
+		case (name == bucketKey || name == oldBucketKey) && suffixSize == 1: // readMeta has checked the value
+		case (name == windowKey || name == oldPositionKey) && suffixSize == 0:
 		default:
 			return fmt.Errorf("%w: unknown key %q", errMismatch, key)
 		}
@@ -119,18 +105,43 @@ func verifyShard(db database, number int) (Shard, error) {
 	return s, nil
 }
 
+// readMeta reads a shard's bucket counts and last LSN into s. It uses point lookups, because the iterator's results are
+// checked against these counts. The keys of format 1 come first, so that those of format 2 override them.
+func readMeta(db database, family string, s *Shard) error {
+	keys := []string{oldPositionKey}
+	for _, prefix := range []string{oldBucketKey, bucketKey} {
+		for bucket := range len(s.counts) {
+			keys = append(keys, prefix+string([]byte{byte(bucket)}))
+		}
+	}
+	for _, key := range keys {
+		value, err := get(db, family, key)
+		if err != nil {
+			return err
+		}
+		if value == nil {
+			continue
+		}
+		if err := addMeta(s, key, value); err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
 // addMeta updates the counts and the last LSN of s from a metadata key.
 func addMeta(s *Shard, key string, value []byte) error {
 	users, lsn, ok := store.ReadBucket(value)
 	switch {
 	case strings.HasPrefix(key, bucketKey) && ok:
-		s.counts[key[2]] = users
+		s.counts[key[nameSize]] = users
 		s.last = max(s.last, lsn)
-	case strings.HasPrefix(key, oldBucketKey) && len(value) == 8:
-		s.counts[key[2]] = binary.BigEndian.Uint64(value)
+	case strings.HasPrefix(key, oldBucketKey) && len(value) == numberSize:
+		s.counts[key[nameSize]] = binary.BigEndian.Uint64(value)
 		s.oldKeys = append(s.oldKeys, key)
-	case key == oldPositionKey && len(value) == 16:
-		s.last = max(s.last, binary.BigEndian.Uint64(value[8:]))
+	case key == oldPositionKey && len(value) == 2*numberSize:
+		s.last = max(s.last, binary.BigEndian.Uint64(value[numberSize:]))
 		s.oldKeys = append(s.oldKeys, key)
 	default:
 		return fmt.Errorf("%w: key %q has a malformed value of %d bytes", errMismatch, key, len(value))
@@ -142,69 +153,18 @@ func addMeta(s *Shard, key string, value []byte) error {
 // convertMeta returns the changes that leave a shard with the metadata of format 5 only.
 func convertMeta(s Shard) []change {
 	family := fmt.Sprintf(shardFamily, s.Number)
-	changes := []change{{family, windowKey, nil}}
+	changes := []change{remove(family, windowKey)}
 	if len(s.oldKeys) == 0 {
 		return changes
 	}
 
 	for _, key := range s.oldKeys {
-		changes = append(changes, change{family, key, nil})
+		changes = append(changes, remove(family, key))
 	}
 	for bucket, users := range s.counts {
 		value := binary.AppendUvarint(binary.AppendUvarint(nil, users), s.last)
-		changes = append(changes, change{family, bucketKey + string([]byte{byte(bucket)}), value})
+		changes = append(changes, put(family, bucketKey+string([]byte{byte(bucket)}), value))
 	}
 
 	return changes
-}
-
-// readMarks returns the shards that the file store.MarksName lists as corrupt, each with the reason. It accepts that
-// file in format 2 and in format 5, because an interrupted migration may already have converted it.
-func readMarks(dir string) (map[int]string, error) {
-	path := filepath.Join(dir, store.MarksName)
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-
-	marks := map[int]struct {
-		Why    string `json:"why"`    // the reason, in format 2
-		Reason string `json:"reason"` // the reason, in format 5
-	}{}
-	if store.Unseal(text, &marks) != nil {
-		if err := json.Unmarshal(text, &marks); err != nil {
-			return nil, fmt.Errorf("%w: decoding %s: %w; remove the file, and the shards that it listed will be "+
-				"verified like the others", ErrCorrupt, path, err)
-		}
-	}
-
-	reasons := map[int]string{}
-	for s, mark := range marks {
-		reasons[s] = cmp.Or(mark.Reason, mark.Why, "marked as corrupt before the migration")
-	}
-
-	return reasons, nil
-}
-
-// writeMarks lists the corrupt shards in the file store.MarksName, in format 5. If there are none, it removes the file.
-func writeMarks(dir string, shards []Shard) error {
-	marks := map[int]shard.Mark{}
-	for _, s := range shards {
-		if s.Corruption != "" {
-			marks[s.Number] = shard.Mark{Reason: s.Corruption}
-		}
-	}
-	if len(marks) > 0 {
-		return store.WriteMarks(dir, marks)
-	}
-
-	err := os.Remove(filepath.Join(dir, store.MarksName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-
-	return errors.Join(err, durable.SyncDir(dir))
 }

@@ -11,8 +11,6 @@ import (
 	"tandem/internal/proc"
 	"tandem/node/store"
 	"tandem/shard"
-	"tandem/shard/views"
-	"tandem/wire"
 )
 
 // AcceptLoss holds the flags of "node accept-loss".
@@ -46,7 +44,10 @@ type dataDir struct {
 	path     string
 	db       store.DB // the open store; in a dry run, a temporary copy of it
 	identity store.Identity
-	marks    map[int]shard.Mark
+	marks    map[int]shard.Mark // by shard: the replicas that are known to be corrupt
+
+	unreadable map[int]string // by shard: why one of its table files cannot be opened
+	salvaged   store.DB       // a copy of the store without those files; set only if a chosen shard needs it
 }
 
 // Help returns the text that --help shows below the summary.
@@ -64,8 +65,8 @@ func (c AcceptLoss) Run(out io.Writer) error {
 	}
 	defer store.CloseStopped(stopped)
 
-	d := dataDir{path: c.Data, db: stopped.DB, identity: stopped.Identity, marks: stopped.Marks}
-	unreadable := stopped.Unreadable
+	d := dataDir{path: c.Data, db: stopped.DB, identity: stopped.Identity, marks: stopped.Marks,
+		unreadable: stopped.Unreadable}
 
 	joined, roles, err := readViews(d, out)
 	if err != nil {
@@ -75,26 +76,25 @@ func (c AcceptLoss) Run(out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err = checkNoSuffix(d, shards, unreadable, roles); err != nil {
+	if err = checkNoSuffix(d, shards, roles); err != nil {
 		return err
 	}
 	reportWitnessed(out, shards, skipped, roles)
 	if others := withoutWitnessed(skipped, roles); len(others) > 0 {
-		reportSkipped(out, others, roles.ledAlone != nil)
+		reportSkipped(out, others, roles)
 	}
 
 	// A table file that cannot be opened may span a shard's whole key range. Reading the shard would then miss the
 	// users in its intact files, or return users that a snapshot has replaced. Such a shard is therefore read from a
 	// copy of the store that omits the file.
-	var salvaged store.DB
-	if slices.ContainsFunc(shards, func(s int) bool { return unreadable[s] != "" }) {
+	if slices.ContainsFunc(shards, func(s int) bool { return d.unreadable[s] != "" }) {
 		salvageDir, err := os.MkdirTemp(c.Data, store.SalvagePrefix)
 		if err != nil {
 			return err
 		}
 		defer os.RemoveAll(salvageDir)
 
-		salvaged, err = store.OpenSalvaged(stopped.Path, salvageDir)
+		d.salvaged, err = store.OpenSalvaged(stopped.Path, salvageDir)
 		if err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func (c AcceptLoss) Run(out io.Writer) error {
 
 	switch {
 	case len(shards) > 0:
-		return acceptShards(d, shards, unreadable, salvaged, c.DryRun, out)
+		return acceptShards(d, shards, c.DryRun, out)
 	case len(skipped) > 0:
 		return nil
 	case joined:
@@ -127,81 +127,14 @@ func checkDataDir(dir string) error {
 	return store.InUse(dir)
 }
 
-// shardRoles holds a node's last known roles, by shard. The slices are nil if the views are missing or unreadable.
-type shardRoles struct {
-	ledAlone []bool // the node led the shard with neither an in-sync backup nor a witness
-	foreign  []bool // the node was neither leader nor backup, so any copy here is incomplete or about to be dropped
-
-	witness      []int // the shards of which the node was the witness
-	ledWitnessed []int // the shards that the node led with a witness
-}
-
-// readViews reports whether the store has joined the cluster, and returns the node's roles in the last saved views.
-func readViews(d dataDir, out io.Writer) (joined bool, roles shardRoles, err error) {
-	if !store.HasRaft(d.db) {
-		return false, roles, nil
-	}
-
-	saved, err := store.ReadRaftState(d.db)
-	switch {
-	case store.IsDiskError(err):
-		return false, roles, err
-	case err != nil:
-		fmt.Fprintln(out, "Raft's saved state is corrupt; the store will rejoin when it starts:", err)
-		return true, roles, nil
-	case len(saved) == 0:
-		return false, roles, nil
-	}
-
-	node := store.NodeNumber(d.identity)
-	if node == shard.NoNode {
-		return true, roles, nil
-	}
-	layout := views.SavedLayout(saved, d.identity.Shards)
-	ledAlone, err := views.LedAlone(saved, layout, node, views.EntryRules)
-	if err != nil {
-		return true, roles, nil
-	}
-	roles.ledAlone = ledAlone
-
-	process := views.Process{Member: shard.PlaceholderMember(node, 0), Least: wire.Least, Most: wire.Most,
-		Rules: views.EntryRules}
-	service, err := views.Load(process, layout, views.DefaultTiming, saved, 0)
-	if err != nil {
-		return true, roles, nil
-	}
-
-	state, _, _ := views.LastState(service) // after an error the state has no views
-	return true, rolesIn(state.Views, node, ledAlone), nil
-}
-
-// rolesIn returns a node's roles in the views last. noBackup[s] is true if the node led shard s without an in-sync
-// backup.
-func rolesIn(last []shard.View, node int, noBackup []bool) shardRoles {
-	roles := shardRoles{ledAlone: noBackup}
-
-	for s, v := range last {
-		roles.foreign = append(roles.foreign, !shard.HasRole(v, node))
-
-		switch {
-		case shard.IsWitness(v, node):
-			roles.witness = append(roles.witness, s)
-		case shard.Witnessed(v) && v.Leader == node:
-			roles.ledWitnessed = append(roles.ledWitnessed, s)
-			roles.ledAlone[s] = false
-		}
-	}
-
-	return roles
-}
-
 // chooseShards returns the shards whose loss to accept: those named in --shards, which must be corrupt, or by default
 // the corrupt shards that this node led without a backup. Other corrupt shards are skipped, because their readable data
 // must not replace an intact replica on the other node.
 func chooseShards(d dataDir, named []int, roles shardRoles) (chosen, skipped []int, err error) {
 	var corrupt []int
 	for s, mark := range d.marks {
-		if s < shard.MaxShards && (store.HasShard(d.db, s) || mark.Accepting) {
+		isShard := s < shard.MaxShards // Raft's state can have a mark too
+		if isShard && (store.HasShard(d.db, s) || mark.Accepting) {
 			corrupt = append(corrupt, s)
 		}
 	}
@@ -215,7 +148,8 @@ func chooseShards(d dataDir, named []int, roles shardRoles) (chosen, skipped []i
 		if slices.Contains(roles.witness, s) {
 			return nil, nil, suffixError(s)
 		}
-		if s < len(roles.foreign) && roles.foreign[s] && !d.marks[s].Accepting {
+		isForeign := s < len(roles.foreign) && roles.foreign[s]
+		if isForeign && !d.marks[s].Accepting {
 			return nil, nil, fmt.Errorf("%w: --shards: this node is neither the leader nor the backup of shard %d, so its "+
 				"replica would never be served; start the node, which then drops it", proc.ErrSettings, s)
 		}
@@ -225,7 +159,8 @@ func chooseShards(d dataDir, named []int, roles shardRoles) (chosen, skipped []i
 	}
 
 	for _, s := range corrupt {
-		if d.marks[s].Accepting || s < len(roles.ledAlone) && roles.ledAlone[s] {
+		ledAlone := s < len(roles.ledAlone) && roles.ledAlone[s]
+		if ledAlone || d.marks[s].Accepting { // an interrupted run must be finished
 			chosen = append(chosen, s)
 		} else {
 			skipped = append(skipped, s)
@@ -235,9 +170,9 @@ func chooseShards(d dataDir, named []int, roles shardRoles) (chosen, skipped []i
 }
 
 // reportSkipped explains why some corrupt shards were not chosen.
-func reportSkipped(out io.Writer, shards []int, viewsKnown bool) {
+func reportSkipped(out io.Writer, shards []int, roles shardRoles) {
 	reason := "as far as this node knows, it did not lead them without a backup"
-	if !viewsKnown {
+	if roles.ledAlone == nil {
 		reason = "this node does not know whether it led them without a backup"
 	}
 
@@ -284,9 +219,9 @@ func suffixError(s int) error {
 
 // checkNoSuffix returns an error if this node is the witness of one of the shards. It is needed when the views are
 // unknown: the writes that the node has stored as a witness (the suffix) are then the only sign of that role.
-func checkNoSuffix(d dataDir, shards []int, unreadable map[int]string, roles shardRoles) error {
+func checkNoSuffix(d dataDir, shards []int, roles shardRoles) error {
 	for _, s := range shards {
-		if roles.foreign != nil || unreadable[s] != "" {
+		if roles.foreign != nil || d.unreadable[s] != "" {
 			continue
 		}
 

@@ -24,6 +24,7 @@ func (c Copies) Run(out io.Writer) error {
 		return err
 	}
 
+	// A store that is missing or beyond reading is reported as one without copies.
 	var found recovery.Found
 	names, err := store.ListDir(c.Dir)
 	if store.ContainsStore(names) {
@@ -75,13 +76,15 @@ func measureCorrupt(dir string, shards []int, copies []shard.KnownCopy) error {
 
 		left, _, _ := store.ReadLeftover(db, s, false) // the result is usable without the metadata
 		release()
-		copies[s].At, copies[s].Users = shard.Position{Epoch: left.Epoch, LSN: left.Last}, left.Found
+		copies[s].At = shard.Position{Epoch: left.Epoch, LSN: left.Last}
+		copies[s].Users = left.Found
 	}
 
 	return nil
 }
 
-// openReadable returns a database in which shard s can be scanned. stopped must be a copy, with which any extract goes.
+// openReadable returns a database in which shard s can be scanned. If one of the shard's files is unreadable, that is
+// an extract of the others. stopped must be a temporary copy, because the extract is deleted only along with it.
 func openReadable(stopped store.Stopped, s int) (db store.DB, release func(), err error) {
 	if stopped.Unreadable[s] == "" {
 		return stopped.DB, func() {}, nil

@@ -129,10 +129,11 @@ func applySuffix(db store.DB, s int, users map[string]shard.Record, out io.Write
 	suffix, err := store.ReadSuffix(scan)
 	for lsn := suffix.Base; err == nil && lsn < suffix.End; lsn++ {
 		var entries []shard.Entry
+		// One entry at a time, so that an unreadable one does not hide those before it.
 		entries, err = store.ReadSuffixEntries(scan, &suffix, lsn, 1, math.MaxInt)
 		for _, entry := range entries {
 			switch {
-			case shard.IsReservation(entry.ID):
+			case shard.IsReservation(entry.ID): // not a user
 			case entry.Result == shard.Deleted:
 				delete(users, entry.ID)
 				fmt.Fprintf(out, "a witnessed write deleted the user %q\n", entry.ID)

@@ -18,11 +18,14 @@ import (
 	"tandem/shard/space"
 )
 
+const (
+	bucketsPerShard = len(store.Buckets{})
+	recordsPerBatch = 1000 // how many records writeReplica writes at once
+)
+
 // acceptShards replaces the replica of each shard with its readable part, and prints a table of the results. A dry run
-// changes nothing. The shards listed in unreadable are read from salvaged, a copy of the store without its unreadable
-// files.
-func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged store.DB, dryRun bool,
-	out io.Writer) error {
+// changes nothing.
+func acceptShards(d dataDir, shards []int, dryRun bool, out io.Writer) error {
 	fmt.Fprintln(out, compareFirst)
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "shard\tusers\tlast write\tunreadable buckets\tcorruption")
@@ -38,8 +41,8 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 		path := store.LeftoverPath(d.path, s)
 		reason := d.marks[s].Reason
 		source := d.db
-		if unreadable[s] != "" {
-			source = salvaged
+		if d.unreadable[s] != "" {
+			source = d.salvaged
 		}
 
 		left, err := readLeftover(d, source, s, path)
@@ -47,38 +50,22 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 			return finish(err)
 		}
 
-		if unreadable[s] != "" && left.Counted == 0 { // the counts went with the file, so no bucket is known to be whole
-			left.Unread = len(store.Buckets{})
+		if d.unreadable[s] != "" && left.Counted == 0 { // the counts were in the lost file, so any bucket may lack users
+			left.Unread = bucketsPerShard
 		}
 		fmt.Fprintln(&warnings, describeLoss(s, left))
 
-		if !dryRun && !left.Kept {
-			corrupt := shard.Stake{InTheWay: true, Unmatched: true, NoRoom: space.Room(store.DiskSpace(d.db)) < 0}
-			if shard.FateOf(corrupt) == shard.Erase {
-				fmt.Fprintf(&warnings, "the old files of shard %d cannot be set aside: the disk is short of room\n", s)
-			} else if aside, err := store.SetCopyAside(d.db, s, replica.Uncertain); err != nil {
-				fmt.Fprintf(&warnings, "the old files of shard %d cannot be set aside: %v\n", s, err)
-			} else {
-				fmt.Fprintf(&warnings, "the old files of shard %d are set aside in %s; STATUS shows for how long\n", s, aside)
-			}
-		}
 		if !dryRun {
-			if err = saveLeftover(d, s, left, path, out); err != nil {
-				return finish(err)
+			if !left.Kept { // otherwise an interrupted run has already dealt with the old files
+				fmt.Fprintln(&warnings, setFilesAside(d.db, s))
 			}
-			if err = emptyReplica(d.db, s); err != nil {
-				return finish(err)
-			}
-			if err = writeReplica(d, s, left); err != nil {
-				return finish(err)
-			}
-			if err = unmark(d, s, path); err != nil {
+			if err = replaceReplica(d, s, left, path, out); err != nil {
 				return finish(err)
 			}
 		}
 
-		fmt.Fprintf(table, "%d\t%d\tepoch %d, LSN %d\t%d of 256\t%s\n", s, len(left.Users), left.Epoch, left.Last,
-			left.Unread, reason)
+		fmt.Fprintf(table, "%d\t%d\tepoch %d, LSN %d\t%d of %d\t%s\n", s, len(left.Users), left.Epoch, left.Last,
+			left.Unread, bucketsPerShard, reason)
 		if left.Beyond > 0 {
 			fmt.Fprintf(&warnings, "the users of shard %d exceed its stored counts by %d: some deleted users have "+
 				"reappeared\n", s, left.Beyond)
@@ -96,6 +83,38 @@ func acceptShards(d dataDir, shards []int, unreadable map[int]string, salvaged s
 	return nil
 }
 
+// setFilesAside tries to keep the files of the corrupt replica of shard s, and says what became of them. A failure does
+// not stop the command.
+func setFilesAside(db store.DB, s int) string {
+	corrupt := shard.Stake{InTheWay: true, Unmatched: true, NoRoom: space.Room(store.DiskSpace(db)) < 0}
+	if shard.FateOf(corrupt) == shard.Erase {
+		return fmt.Sprintf("the old files of shard %d cannot be set aside: the disk is short of room", s)
+	}
+
+	aside, err := store.SetCopyAside(db, s, replica.Uncertain)
+	if err != nil {
+		return fmt.Sprintf("the old files of shard %d cannot be set aside: %v", s, err)
+	}
+
+	return fmt.Sprintf("the old files of shard %d are set aside in %s; STATUS shows for how long", s, aside)
+}
+
+// replaceReplica replaces the replica of shard s with left. The order makes it safe to interrupt: left is durable at
+// path before the replica is emptied, and the shard stays marked as corrupt until the new replica is durable.
+func replaceReplica(d dataDir, s int, left store.Leftover, path string, out io.Writer) error {
+	if err := saveLeftover(d, s, left, path, out); err != nil {
+		return err
+	}
+	if err := emptyReplica(d.db, s); err != nil {
+		return err
+	}
+	if err := writeReplica(d, s, left); err != nil {
+		return err
+	}
+
+	return unmark(d, s, path)
+}
+
 // describeLoss compares a shard's readable users with its stored counts. That gives only a lower bound, because the
 // latest counts may be unreadable too.
 func describeLoss(s int, left store.Leftover) string {
@@ -103,9 +122,11 @@ func describeLoss(s int, left store.Leftover) string {
 		return fmt.Sprintf("shard %d has no readable count of its users, so any number of them may be lost", s)
 	}
 
+	found := left.Found - left.Beyond // users that have reappeared do not make up for lost ones
+	lost := left.Counted - min(left.Counted, found)
+
 	return fmt.Sprintf("the readable counts of shard %d have %d users, of which at least %d are lost; so is any number "+
-		"of writes in its unreadable part, which may have had later counts", s, left.Counted,
-		left.Counted-min(left.Counted, left.Found-left.Beyond))
+		"of writes in its unreadable part, which may have had later counts", s, left.Counted, lost)
 }
 
 // readLeftover returns the data of shard s that is still readable in source.
@@ -120,15 +141,17 @@ func readLeftover(d dataDir, source store.DB, s int, path string) (store.Leftove
 
 	switch {
 	case d.marks[s].Accepting:
+		// The replica may be half written, so only the file counts.
 	case !store.HasShard(d.db, s):
 		if !saved {
 			return store.Leftover{}, nil
 		}
 	case !store.HasShard(source, s): // none of the shard's files is readable
-		return store.Leftover{Unread: 256}, nil
+		return store.Leftover{Unread: bucketsPerShard}, nil
 	default:
 		left, hasHistory, metaErr := store.ReadLeftover(source, s, true)
-		if !saved || metaErr != nil || hasHistory {
+		interrupted := saved && metaErr == nil && !hasHistory
+		if !interrupted {
 			return left, nil
 		}
 	}
@@ -187,13 +210,14 @@ func writeReplica(d dataDir, s int, left store.Leftover) error {
 
 	var counts store.Buckets
 	target := store.Copy{Layout: layout, Shard: s, Family: family, Counts: &counts, Reserved: new(uint64)}
-	for records := range slices.Chunk(slices.Concat(left.Reservations, left.Users), 1000) {
+	for records := range slices.Chunk(slices.Concat(left.Reservations, left.Users), recordsPerBatch) {
 		part := store.RecordsPart(target, records)
 		if err := store.WriteBatch(d.db, store.JoinParts(nil, []store.Part{part})); err != nil {
 			return err
 		}
 	}
 
+	// End as a snapshot does, which writes the counts and the history.
 	last := shard.AcceptedPosition(shard.Position{Epoch: left.Epoch, LSN: left.Last}, store.NodeNumber(d.identity))
 	end := replica.Effect{LSN: last.LSN, History: []shard.Position{last}}
 	part := store.SnapshotEndPart(s, family, &end, counts, store.EncodeWindow(end.Entries, 0))

@@ -38,20 +38,10 @@ func Resume(dir string) error {
 // Raft states never run together. If Apply is interrupted, the whole recovery can be repeated, because the only change
 // that Apply makes to user data is to append a witness's writes to a replica's log.
 func Apply(p Plan, now time.Time) error {
-	entries := savedState(p)
-	format := store.Format // the oldest whose releases can read the new Raft state
-	for _, known := range p.Known {
-		switch {
-		case slices.ContainsFunc(known.IndexedFields[:], index.IsNested):
-			format = store.SparseIndexFormat
-		case known.IndexedFields != (index.Fields{}):
-			format = max(format, store.FieldIndexFormat)
-		case known.IndexRevision > 0:
-			format = max(format, store.ExtendedFormat)
-		}
-	}
-	stores := slices.DeleteFunc(slices.Clone(p.Stores), func(f Found) bool { return f.Dir == "" })
+	state := newState{entries: savedState(p), format: formatFor(p.Known), resized: p.Topology.Revision > 0}
+	stores := slices.DeleteFunc(slices.Clone(p.Stores), isMissing)
 
+	// Mark every directory before changing any. From here until EndRecovery, no node starts on them.
 	for _, f := range stores {
 		if err := store.BeginRecovery(f.Dir, store.Swap{}); err != nil {
 			return err
@@ -68,6 +58,7 @@ func Apply(p Plan, now time.Time) error {
 		}
 	}
 
+	// Make each chosen store the current one of its directory, and give it the new Raft state.
 	for _, f := range stores {
 		swap := store.SwapFor(f.Dir, f.Name, now)
 		if err := store.BeginRecovery(f.Dir, swap); err != nil {
@@ -76,7 +67,7 @@ func Apply(p Plan, now time.Time) error {
 		if err := store.FinishSwap(f.Dir, swap); err != nil {
 			return err
 		}
-		if err := rewrite(f, entries, p.Topology.Revision > 0, format); err != nil {
+		if err := rewrite(f, state); err != nil {
 			return fmt.Errorf("%s: %w", f.Dir, err)
 		}
 	}
@@ -88,6 +79,30 @@ func Apply(p Plan, now time.Time) error {
 	}
 
 	return nil
+}
+
+// newState is what a recovery gives every store.
+type newState struct {
+	entries []views.SavedEntry // the Raft state
+	format  int                // the oldest format whose releases can read entries
+	resized bool               // the cluster's nodes have changed, so each store must record its node's number
+}
+
+// formatFor returns the oldest format whose releases can read the indexes in all of some cluster states.
+func formatFor(states []views.State) int {
+	format := store.Format
+	for _, known := range states {
+		switch {
+		case slices.ContainsFunc(known.IndexedFields[:], index.IsNested):
+			format = store.SparseIndexFormat
+		case known.IndexedFields != (index.Fields{}):
+			format = max(format, store.FieldIndexFormat)
+		case known.IndexRevision > 0:
+			format = max(format, store.ExtendedFormat)
+		}
+	}
+
+	return format
 }
 
 // savedState returns the Raft state that a plan gives every store.
@@ -103,12 +118,12 @@ func savedState(p Plan) []views.SavedEntry {
 // rewrite gives the current store of a directory a new Raft state, and marks the replicas that failed verification as
 // corrupt, so that they are rebuilt. Like a starting node, it also increments the store's start number and begins a new
 // WAL.
-func rewrite(f Found, entries []views.SavedEntry, resized bool, format int) error {
-	o, err := open(f.Dir, false)
+func rewrite(f Found, state newState) error {
+	o, err := open(f.Dir, inPlace)
 	if err != nil {
 		return err
 	}
-	defer func() { store.CloseStopped(o.Stopped) }() // o.DB is replaced below
+	defer func() { store.CloseStopped(o.Stopped) }() // a closure, because o.DB is replaced below
 
 	o.DB, err = store.AddFamilies(o.DB, nil)
 	if err != nil {
@@ -118,11 +133,11 @@ func rewrite(f Found, entries []views.SavedEntry, resized bool, format int) erro
 	// This directory may have been copied before a change of the nodes, or an index, that the new Raft state includes.
 	// Update the store's identity as a running node would have done.
 	identity := o.Identity
-	if resized {
+	if state.resized {
 		identity, err = store.AssignSlot(o.DB, identity, o.node)
 	}
-	if err == nil && identity.Format < format {
-		_, err = store.Extend(o.DB, identity, format)
+	if err == nil && identity.Format < state.format {
+		_, err = store.Extend(o.DB, identity, state.format)
 	}
 	if err != nil {
 		return err
@@ -139,6 +154,17 @@ func rewrite(f Found, entries []views.SavedEntry, resized bool, format int) erro
 		return err
 	}
 
+	if err := replaceRaftState(&o, state.entries); err != nil {
+		return err
+	}
+	delete(o.Marks, walcheck.RaftShard) // only now is the new Raft state durable
+
+	return errors.Join(store.SaveMarks(o.DB, f.Dir, o.Marks), forgetComparisons(f.Dir))
+}
+
+// replaceRaftState records a start, begins a new WAL, and commits entries as the store's whole Raft state. If the old
+// state is corrupt, it recreates Raft's column family, which replaces o.DB.
+func replaceRaftState(o *openStore, entries []views.SavedEntry) error {
 	start, _, err := store.RecordStart(o.DB, rand.Uint64())
 	if err != nil {
 		return err
@@ -165,13 +191,8 @@ func rewrite(f Found, entries []views.SavedEntry, resized bool, format int) erro
 	if _, err := store.Commit(o.DB, log, part); err != nil {
 		return err
 	}
-	if err := store.Flush(o.DB, true); err != nil {
-		return err
-	}
 
-	delete(o.Marks, walcheck.RaftShard)
-
-	return errors.Join(store.SaveMarks(o.DB, f.Dir, o.Marks), forgetComparisons(f.Dir))
+	return store.Flush(o.DB, true)
 }
 
 // forgetComparisons drops the scrub results that found a shard's replicas equal, since the restored copies may be from

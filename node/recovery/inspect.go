@@ -29,15 +29,24 @@ type Found struct {
 	Outside  bool   // the store belongs to the cluster, but its node has left or never joined
 
 	Identity store.Identity
-	Layout   shard.Layout
-	Member   uint64
-	State    views.State // the last cluster state that the store knows; State.Members is empty if it knows none
-	Term     uint64
+	Layout   shard.Layout // Nodes is the cluster's original size
+	Member   uint64       // the store's id in Raft
+	State    views.State  // the last cluster state that the store knows; see hasState
+	Term     uint64       // its Raft term
 
 	LeftOutIn uint64 // the epoch of a later recovery that the store has met, or 0
 
 	Suffixes map[int]Suffix // by shard: what the node stored as a witness
 }
+
+// hasState reports whether a store has a readable Raft state, and so knows a cluster state.
+func hasState(f Found) bool { return len(f.State.Members) > 0 }
+
+// isCurrent reports whether a store is the one that its node would start on, rather than one that was set aside.
+func isCurrent(f Found) bool { return f.Name == f.Dir }
+
+// isMissing reports whether an element of Plan.Stores stands for a node that has no store.
+func isMissing(f Found) bool { return f.Dir == "" }
 
 // CheckDirectories returns an error if a path is not a directory, repeats an earlier directory, or is in use by a
 // running node.
@@ -92,9 +101,9 @@ func Inspect(dir string) ([]Found, error) {
 		}
 
 		found, err := InspectStore(path)
-		unusable := store.IsCorruption(err) || errors.Is(err, store.ErrNoIdentity) ||
-			path != dir && errors.Is(err, store.ErrDataDir)
-		if unusable && !store.IsDiskError(err) {
+		ruined := store.IsCorruption(err) || errors.Is(err, store.ErrNoIdentity)
+		rejectedAside := path != dir && errors.Is(err, store.ErrDataDir)
+		if (ruined || rejectedAside) && !store.IsDiskError(err) { // the other stores may be enough for a recovery
 			found = Found{Unusable: err.Error()}
 		} else if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
@@ -115,7 +124,7 @@ func Inspect(dir string) ([]Found, error) {
 
 // InspectStore reads one store through a store.LinkedCopy, so that replaying the WAL does not change the original.
 func InspectStore(path string) (Found, error) {
-	o, err := open(path, true)
+	o, err := open(path, asCopy)
 	if err != nil {
 		return Found{}, err
 	}
@@ -138,41 +147,53 @@ func InspectStore(path string) (Found, error) {
 	found.Suffixes = map[int]Suffix{}
 
 	for s := range o.layout.Shards {
-		hasRole, inSync := roleOf(o, &found.State, s)
-		r, err := verifyReplica(o, s, inSync && isMember)
-		if store.IsDiskError(err) { // a disk error does not mean that the data is corrupt
+		if err := inspectShard(o, &found, s); err != nil {
 			return Found{}, err
-		}
-		if err != nil {
-			r.Defect = err.Error()
-		}
-
-		r.Defect = cmp.Or(o.Marks[s].Reason, r.Defect)
-		r.Learner = o.node != shard.NoNode && shard.LearnerOf(&found.State.Topology, s) == o.node
-
-		suffix, err := verifySuffix(o, s)
-		if store.IsDiskError(err) {
-			return Found{}, err
-		}
-		if err != nil {
-			suffix.Defect = err.Error()
-		}
-
-		suffix.Defect = cmp.Or(o.Marks[s].Reason, suffix.Defect)
-		named := s < len(found.State.Views) && shard.IsWitness(found.State.Views[s], o.node)
-		if suffix.Named > 0 || named && suffix.Defect != "" {
-			found.Suffixes[s] = suffix
-			// If the store has no views, roleOf has inferred a role from the existence of a column family. That is
-			// wrong here: this family exists only to hold the witness's suffix.
-			hasRole = hasRole && len(found.State.Views) > 0
-		}
-
-		if hasRole || r.At.LSN > 0 { // a dropped replica leaves an empty column family, which is not a copy
-			found.Replicas[s] = r
 		}
 	}
 
 	return found, nil
+}
+
+// inspectShard verifies what a store has of shard s, as a replica and as a witness, and adds it to found. Corruption
+// is recorded as a Defect. Only a disk error is returned, because it does not mean that the data is corrupt.
+func inspectShard(o openStore, found *Found, s int) error {
+	state := &found.State
+	hasRole, inSync := roleOf(o, state, s)
+
+	r, err := verifyReplica(o, s, inSync && slices.Contains(state.Members, o.member))
+	if store.IsDiskError(err) {
+		return err
+	}
+	if err != nil {
+		r.Defect = err.Error()
+	}
+	r.Defect = cmp.Or(o.Marks[s].Reason, r.Defect)
+	r.Learner = o.node != shard.NoNode && shard.LearnerOf(&state.Topology, s) == o.node
+
+	suffix, err := verifySuffix(o, s)
+	if store.IsDiskError(err) {
+		return err
+	}
+	if err != nil {
+		suffix.Defect = err.Error()
+	}
+	suffix.Defect = cmp.Or(o.Marks[s].Reason, suffix.Defect)
+
+	// A corrupt suffix may have lost its own record of the witness's role, so the view counts too.
+	witnessInView := s < len(state.Views) && shard.IsWitness(state.Views[s], o.node)
+	if suffix.Named > 0 || (witnessInView && suffix.Defect != "") {
+		found.Suffixes[s] = suffix
+		// If the store has no views, roleOf has inferred a role from the existence of a column family. That is
+		// wrong here: this family exists only to hold the witness's suffix.
+		hasRole = hasRole && len(state.Views) > 0
+	}
+
+	if hasRole || r.At.LSN > 0 { // a dropped replica leaves an empty column family, which is not a copy
+		found.Replicas[s] = r
+	}
+
+	return nil
 }
 
 // roleOf reports whether a store is a replica of shard s in its last cluster state, and whether it is then the leader
@@ -185,7 +206,7 @@ func roleOf(o openStore, state *views.State, s int) (hasRole, inSync bool) {
 
 	v := state.Views[s]
 
-	return shard.HasRole(v, o.node), v.Leader == o.node || v.Backup == o.node && v.InSync
+	return shard.HasRole(v, o.node), v.Leader == o.node || (v.Backup == o.node && v.InSync)
 }
 
 // readState returns the last cluster state of a store and its Raft term. It returns zero values if the Raft state is
@@ -255,10 +276,17 @@ type openStore struct {
 	member uint64
 }
 
-// open opens the store in dir as a starting node would. If asCopy is set, the store stays unchanged. The result must be
-// closed with store.CloseStopped.
-func open(dir string, asCopy bool) (openStore, error) {
-	stopped, err := store.OpenStopped(dir, store.StoppedOptions{Copy: asCopy, AsNode: true})
+// openMode says whether opening a store may change it, as replaying its WAL does.
+type openMode int
+
+const (
+	inPlace openMode = iota
+	asCopy           // the store stays unchanged
+)
+
+// open opens the store in dir as a starting node would. The result must be closed with store.CloseStopped.
+func open(dir string, mode openMode) (openStore, error) {
+	stopped, err := store.OpenStopped(dir, store.StoppedOptions{Copy: mode == asCopy, AsNode: true})
 	if err != nil {
 		return openStore{}, err
 	}

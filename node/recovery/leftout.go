@@ -19,6 +19,7 @@ func excludeLeftOut(all []Found, incarnation [16]byte) []Found {
 			continue
 		}
 
+		// Leave out a recovery at the state's own index: its cluster has not run since.
 		epoch := views.RecoveredIn(state, state.Index-1)
 		for i, f := range all {
 			predates := f.State.Incarnation == incarnation && views.RecoveredIn(&f.State, f.State.Index) < epoch

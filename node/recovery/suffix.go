@@ -76,14 +76,11 @@ func planCompletions(p Plan) map[int]Completion {
 	return completions
 }
 
-// laterSuffixes returns the stores whose witness's suffix of shard s has writes beyond end, the end of the recovered
-// log, the latest first. It separates those without which acknowledged writes may be lost from the others. An empty
+// laterSuffixes returns the stores whose witness's suffix of shard s goes beyond end, where the recovered log ends. The
+// latest come first. A suffix is needed if acknowledged writes may be lost without it, and otherwise surplus. An empty
 // suffix is ignored even if its position is later: it has no write to lose.
 func laterSuffixes(p Plan, stores []Found, s int, end shard.Position) (needed, surplus []Found) {
-	var copies []shard.ColdStore
-	for _, f := range p.Stores {
-		copies = append(copies, f.ColdStore)
-	}
+	copies := coldStores(p.Stores)
 
 	latestFirst := func(a, b Found) int { return shard.ComparePositions(b.Suffixes[s].At, a.Suffixes[s].At) }
 	for _, f := range slices.SortedStableFunc(slices.Values(stores), latestFirst) {
@@ -118,60 +115,16 @@ func recoveredEnd(p Plan, s int) shard.Position {
 	return shard.Position{}
 }
 
-// suffixNotes returns the report's lines about the witnesses' suffixes of shard s: which are corrupt, which one is
-// used, which are not needed, and which one has writes that are lost.
-func suffixNotes(p Plan, s int) []string {
-	var notes []string
-	for _, f := range ownStores(p) {
-		if defect := f.Suffixes[s].Defect; defect != "" {
-			notes = append(notes, fmt.Sprintf("shard %d: the witness's copy of recent writes in %s is corrupt: %s",
-				s, f.Name, defect))
-		}
-	}
-
-	var won shard.Position
-	if winner := p.Winners[s].Node; winner != shard.NoNode {
-		won = p.Stores[winner].Replicas[s].At
-	}
-	if c, completed := p.Completions[s]; completed {
-		notes = append(notes, fmt.Sprintf("shard %d gains %s, up to position %d-%d, from the witness's copy "+
-			"in %s; the user counts in this report do not include them", s,
-			shard.Quantity(c.Suffix.End-won.LSN, "write"), c.Suffix.At.Epoch, c.Suffix.End, c.From.Name))
-		won = c.Suffix.At
-	}
-
-	needed, surplus := laterSuffixes(p, ownStores(p), s, won)
-	for _, f := range surplus {
-		at := f.Suffixes[s].At
-		notes = append(notes, fmt.Sprintf("shard %d does not use the witness's copy in %s, up to position %d-%d: its "+
-			"extra writes were not acknowledged yet when the replicas were copied", s, f.Name, at.Epoch, at.LSN))
-	}
-	if len(needed) > 0 {
-		f := needed[0]
-		suffix := f.Suffixes[s]
-		from := suffix.Base
-		if shard.FitSuffix(&suffix.Suffix, []shard.Position{won}, won.LSN) == shard.LogShorter {
-			from = won.LSN
-		}
-
-		notes = append(notes, fmt.Sprintf("shard %d loses the writes up to position %d-%d; the witness's copy in %s "+
-			"has %d of them, but is corrupt or does not continue the log of a complete copy", s, suffix.At.Epoch,
-			suffix.End, f.Name, suffix.End-from))
-	}
-
-	return notes
-}
-
 // complete appends a witness's suffix to the winning replica of shard s. It reads the witness's store through a copy
 // (store.LinkedCopy), so that the original stays unchanged.
 func complete(winner Found, s int, c Completion) error {
-	from, err := open(c.From.Name, true)
+	from, err := open(c.From.Name, asCopy)
 	if err != nil {
 		return err
 	}
 	defer store.CloseStopped(from.Stopped)
 
-	to, err := open(winner.Name, false)
+	to, err := open(winner.Name, inPlace)
 	if err != nil {
 		return err
 	}
@@ -184,6 +137,7 @@ func complete(winner Found, s int, c Completion) error {
 // missing. It writes directly to RocksDB, which is safe because the WAL has already been replayed. Each batch is
 // atomic, so after an interruption the replica has a prefix of the log.
 func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) error {
+	// Find where the replica's log ends, and whether it has an event log and indexes to keep up to date.
 	scan := store.OpenScan(to.DB, s)
 	cursor, err := store.NewCursor(scan)
 	_, keepsEvents, eventsErr := store.CheckEventLog(scan, cursor.Last)
@@ -215,7 +169,8 @@ func appendSuffix(from store.DB, to openStore, s int, suffix *shard.Suffix) erro
 			entries = entries[:i]
 		}
 
-		part := store.EntriesPart(target, entries, entries[0].Epoch != epoch, 0)
+		startsEpoch := entries[0].Epoch != epoch
+		part := store.EntriesPart(target, entries, startsEpoch, 0)
 		if keepsEvents {
 			part = store.WithEvents(part, target, entries)
 		}
