@@ -19,10 +19,10 @@ type access int
 const (
 	anyRole     access = iota + 1 // the command changes nothing, and shows no user data
 	debugRole                     // it inspects a node in depth; a node's certificate counts as one of this role
-	gatewayRole                   // it changes something, so it must pass a gateway's tokens and audit log
+	gatewayRole                   // it changes the cluster, so operators must go through a gateway
 )
 
-// availability says from when on a command works. The zero value is invalid.
+// availability says when a command works. The zero value is invalid.
 type availability int
 
 const (

@@ -17,13 +17,12 @@ import (
 const changeUsage = "CHANGE [DRYRUN] ADD name host:port [zone] | DRAIN name | REPLACE old name host:port [zone] | " +
 	"ADDRESS name host:port [SWAP] | REBALANCE | CANCEL"
 
-// proposeEvery is how often a pending change is proposed again, and how often the cluster state is checked for it.
-const proposeEvery = 20 * time.Millisecond
-
 // change is a parsed CHANGE command. Intent.Kind is shard.NoOperation for CANCEL and ADDRESS.
 type change struct {
 	shard.Intent
-	dryRun, cancel, swap bool
+	dryRun bool // only describe the outcome
+	cancel bool // CANCEL: undo the running operation
+	swap   bool // ADDRESS … SWAP
 }
 
 // handleChange plans a change of the cluster's nodes, and proposes it until the cluster state shows it. If a concurrent
@@ -39,19 +38,21 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 	}
 
 	var result textapi.ChangeResult
-	var proposed *shard.Topology
+	var proposed *shard.Topology // the latest proposal; nil before the first
 	for deadline := time.Now().Add(textapi.ChangeTimeout); time.Now().Before(deadline); time.Sleep(proposeEvery) {
 		report := bus.InspectViews(&wiring.Peers)
 		state := withTopology(wiring, report.State)
 		t := state.Topology
 
-		if proposed != nil && t.Revision > proposed.Revision && shard.Reflects(&t, proposed) {
+		tookEffect := proposed != nil && t.Revision > proposed.Revision && shard.Reflects(&t, proposed)
+		if tookEffect {
 			result.Applied = true
 			state.Topology.Zones = proposed.Zones // a joining node has yet to report its own
 			result.After = describeNodes(&state, shard.Outcome(state.Topology))
 			return result
 		}
 
+		// Plan the next topology from the present one.
 		up := connectedNodes(wiring)
 		running := t.Operation.Kind != shard.NoOperation
 		switch {
@@ -63,7 +64,7 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 			t, err = shard.BeginRebalance(t)
 		case c.swap:
 			t, err = shard.TakeAddress(t, c.Name, c.Address)
-		case c.Kind == shard.NoOperation:
+		case c.Kind == shard.NoOperation: // ADDRESS
 			t, err = shard.SetAddress(t, c.Name, c.Address)
 		case c.Kind == shard.ReplaceNode && running && state.Version < capability.ReplacingJoiners:
 			err = fmt.Errorf("another operation (%s) is running, and its joining node cannot be replaced before protocol "+
@@ -72,11 +73,10 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 		default:
 			t, err = shard.Begin(t, c.Intent, state.Views, up, state.Version)
 		}
-		if err == nil && t.Revision == 0 {
+		if err == nil && t.Revision == 0 { // the cluster's first change
 			err = checkReleases(wiring, &state)
 		}
 		if err != nil && proposed != nil && proposed.Revision == state.Topology.Revision {
-			err = nil
 			// The topology is unchanged since the last proposal, so that proposal may still take effect. Keep waiting.
 			continue
 		}
@@ -87,13 +87,15 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 
 		upgrades := state.Version < capability.Resizes
 		result.Upgrades = result.Upgrades || upgrades
-		if balanced := c.Kind == shard.Rebalance && t.Operation.Kind == shard.NoOperation; c.dryRun || balanced {
+		alreadyBalanced := c.Kind == shard.Rebalance && t.Operation.Kind == shard.NoOperation
+		if c.dryRun || alreadyBalanced { // there is nothing to propose
 			result.Applied = !c.dryRun
 			state.Topology = t
 			result.After = describeNodes(&state, shard.Outcome(state.Topology))
 			return result
 		}
 
+		// If the protocol version is too old for a topology, raise it first. A later turn then proposes the change.
 		proposed = &t
 		entry := views.TopologyEntry(&t)
 		if upgrades {
@@ -103,32 +105,6 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 	}
 
 	return textapi.ChangeResult{Code: textapi.Uncertain, Error: notAgreed()}
-}
-
-const noMajority = " is not in contact with a majority of the nodes"
-
-// hasMajority reports whether this node knows the cluster state, and can propose a change to it.
-func hasMajority(wiring *bus.Wiring, report *bus.ViewsReport) bool {
-	return report.Learnt && report.Lead != 0 && !bus.Drained(&wiring.Node)
-}
-
-// electionWait outlasts a Raft election. A gateway waits longer than this and textapi.ChangeTimeout together.
-const electionWait = 500 * time.Millisecond
-
-// awaitMajority is like hasMajority, but waits for an election, which a brief stall of the Raft leader can cause.
-func awaitMajority(wiring *bus.Wiring) (bus.ViewsReport, bool) {
-	for deadline := time.Now().Add(electionWait); ; time.Sleep(proposeEvery) {
-		isLate := time.Now().After(deadline)
-		report := bus.InspectViews(&wiring.Peers)
-		if ok := hasMajority(wiring, &report); ok || isLate {
-			return report, ok
-		}
-	}
-}
-
-// notAgreed returns the error of a change that was proposed, but has not appeared in the cluster state in time.
-func notAgreed() string {
-	return fmt.Sprintf("the nodes did not agree on the change within %v; it may still take effect", textapi.ChangeTimeout)
 }
 
 // parseChange parses the arguments of CHANGE.
@@ -142,9 +118,13 @@ func parseChange(args []string) (change, error) {
 		return c, fmt.Errorf("expected %s", changeUsage)
 	}
 
+	// Take off an optional last argument, so that each action has a fixed number of them.
 	action := strings.ToUpper(args[0])
-	if (action == "ADD" && len(args) == 4) || (action == "REPLACE" && len(args) == 5) {
-		c.Zone, args = args[len(args)-1], args[:len(args)-1]
+	addsWithZone := action == "ADD" && len(args) == 4
+	replacesWithZone := action == "REPLACE" && len(args) == 5
+	if addsWithZone || replacesWithZone {
+		c.Zone = args[len(args)-1]
+		args = args[:len(args)-1]
 	}
 	if action == "ADDRESS" && len(args) == 4 && strings.EqualFold(args[3], "SWAP") {
 		c.swap = true
@@ -164,11 +144,14 @@ func parseChange(args []string) (change, error) {
 	case action == "ADD" && len(args) == 3:
 		c.Kind = shard.AddNode
 	case action == "REPLACE" && len(args) == 4:
-		c.Kind, c.Leaving = shard.ReplaceNode, args[1]
-	case action != "ADDRESS" || len(args) != 3:
+		c.Kind = shard.ReplaceNode
+		c.Leaving = args[1]
+	case action == "ADDRESS" && len(args) == 3:
+	default:
 		return c, fmt.Errorf("expected %s, found %q", changeUsage, strings.Join(args, " "))
 	}
 
+	// The remaining actions all end with a node's name and address.
 	c.Name = args[len(args)-2]
 	c.Address = args[len(args)-1]
 

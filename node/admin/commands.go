@@ -43,7 +43,8 @@ func handleView(wiring *bus.Wiring, _ []string) any {
 		if shard.Witnessed(v) {
 			witness = bus.NodeName(&wiring.Node, v.Witness.Node)
 		}
-		list = append(list, viewResponse{s, v.Epoch, leader, backup, v.InSync, witness})
+		list = append(list, viewResponse{Shard: s, Epoch: v.Epoch, Leader: leader, Backup: backup, InSync: v.InSync,
+			Witness: witness})
 	}
 
 	return list

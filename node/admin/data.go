@@ -1,15 +1,11 @@
 package admin
 
 import (
-	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
-	"time"
-
-	"github.com/cespare/xxhash/v2"
 
 	"tandem/node/bus"
 	"tandem/node/disk"
@@ -18,8 +14,6 @@ import (
 	"tandem/node/walk"
 	"tandem/shard"
 	"tandem/shard/attributes"
-	"tandem/shard/index"
-	"tandem/shard/views"
 	"tandem/wire"
 )
 
@@ -39,13 +33,15 @@ type userResponse struct {
 	Updated    string          `json:"updated,omitempty"`
 }
 
+// newUserResponse describes a user of shard s, without its private attributes.
 func newUserResponse(wiring *bus.Wiring, r *shard.Record, s int, role string) userResponse {
 	public := attributes.AppendSelected(nil, "", r.Attributes, nil, wiring.Private.Load().Keys)
 
-	return userResponse{r.ID, r.Name, r.Email, r.Group, s, role, r.Epoch, r.LSN, public,
-		wire.FormatTime(r.Created), wire.FormatTime(r.Updated)}
+	return userResponse{ID: r.ID, Name: r.Name, Email: r.Email, Group: r.Group, Shard: s, Role: role, Epoch: r.Epoch,
+		LSN: r.LSN, Attributes: public, Created: wire.FormatTime(r.Created), Updated: wire.FormatTime(r.Updated)}
 }
 
+// handleGet reads a user from the local replica, whether that is the leader or the backup.
 func handleGet(wiring *bus.Wiring, args []string) any {
 	id := args[0]
 	if shard.IsReservationID(id) {
@@ -92,7 +88,7 @@ func handleGet(wiring *bus.Wiring, args []string) any {
 }
 
 func handleCount(wiring *bus.Wiring, _ []string) any {
-	sums := map[string]uint64{"leader": 0, "backup": 0}
+	sums := map[string]uint64{bus.RoleLeader: 0, bus.RoleBackup: 0}
 	for _, r := range status.Replicas(&wiring.Node, &wiring.Replicas) {
 		sums[r.Role] += r.Users
 	}
@@ -100,16 +96,18 @@ func handleCount(wiring *bus.Wiring, _ []string) any {
 	return sums
 }
 
+// handleList returns a page of the users in the shards that this node leads.
 func handleList(wiring *bus.Wiring, args []string) any {
 	offset, offsetErr := strconv.ParseUint(args[0], 10, 64)
 	limit, limitErr := strconv.ParseUint(args[1], 10, 64)
-	if offsetErr != nil || limitErr != nil || limit < 1 || limit > maxResults {
+	validLimit := limitErr == nil && limit >= 1 && limit <= maxResults
+	if offsetErr != nil || !validLimit {
 		return ErrorResponse{"invalid offset or limit", "LIST offset limit, with a limit of 1 to 1000"}
 	}
 
 	counts := make([]uint64, wiring.Layout.Shards)
 	for _, r := range status.Replicas(&wiring.Node, &wiring.Replicas) {
-		if r.Role == "leader" {
+		if r.Role == bus.RoleLeader {
 			counts[r.Shard] = r.Users
 		}
 	}
@@ -148,12 +146,15 @@ func handleList(wiring *bus.Wiring, args []string) any {
 	return users
 }
 
+// handleWAL lists the writes of a shard from an LSN on, without their values.
 func handleWAL(wiring *bus.Wiring, args []string) any {
 	s, shardErr := strconv.Atoi(args[0])
 	lsn, lsnErr := strconv.ParseUint(args[1], 10, 64)
 	n, countErr := strconv.ParseUint(args[2], 10, 16)
-	parsed := shardErr == nil && lsnErr == nil && countErr == nil
-	if !parsed || !hasReplica(wiring, s) || n < 1 || n > maxResults || lsn < 1 {
+	validShard := shardErr == nil && hasReplica(wiring, s)
+	validLSN := lsnErr == nil && lsn >= 1
+	validCount := countErr == nil && n >= 1 && n <= maxResults
+	if !validShard || !validLSN || !validCount {
 		return ErrorResponse{"invalid shard, LSN or count",
 			"WAL shard lsn n: a local shard (SHARDS lists them), an LSN of at least 1, 1 to 1000 entries"}
 	}
@@ -192,143 +193,18 @@ func handleWAL(wiring *bus.Wiring, args []string) any {
 
 	list := []entryResponse{}
 	for _, e := range result.Entries {
-		requestID := hex.EncodeToString(e.Request[:])
 		op := bus.OpNames[e.Result]
-		switch {
-		case !shard.IsReservation(e.ID):
-		case e.Result == shard.Deleted:
-			op = "release"
-		default:
+		if shard.IsReservation(e.ID) {
 			op = "reserve"
+			if e.Result == shard.Deleted {
+				op = "release"
+			}
 		}
-		list = append(list, entryResponse{e.LSN, e.Epoch, op, e.ID, requestID})
+		list = append(list, entryResponse{LSN: e.LSN, Epoch: e.Epoch, Op: op, ID: e.ID,
+			Request: hex.EncodeToString(e.Request[:])})
 	}
 
 	return list
-}
-
-// handleDigest hashes the keys and values of a shard's users and reservations in key order. Two replicas at the
-// same LSN have the same digest.
-func handleDigest(wiring *bus.Wiring, args []string) any {
-	s, err := strconv.Atoi(args[0])
-	if err != nil || !hasReplica(wiring, s) {
-		return ErrorResponse{"invalid shard", "DIGEST shard: a local shard (SHARDS lists them)"}
-	}
-
-	began := time.Now()
-	scanned := bus.OpenScan(&wiring.Replicas, s, bus.ScanUsers)
-	defer store.CloseScan(scanned.Scan)
-
-	hash := xxhash.New()
-	found := store.Buckets{}
-	var reserved uint64
-	meta, err := store.NewCursor(scanned.Scan)
-	if err == nil {
-		err = store.WalkScan(scanned.Scan, []byte{shard.ReservationPrefix}, func(key, value []byte) bool {
-			switch key[0] {
-			case shard.UserPrefix:
-				found[key[1]]++
-			case shard.ReservationPrefix:
-				reserved++
-			default:
-				return false
-			}
-
-			_, _ = hash.Write(key) // a hash never fails
-			_, _ = hash.Write(value)
-			return true
-		})
-	}
-
-	if err == nil && meta.Last == 0 && store.Total(found)+reserved > 0 && !scanned.Leads && !scanned.View.InSync {
-		return ErrorResponse{fmt.Sprintf("shard %d is being rebuilt on this node", s), "a retry after the rebuild"}
-	}
-	if err == nil {
-		err = shard.CheckScan((*[256]uint64)(&meta.Counts), (*[256]uint64)(&found), 0, len(found))
-	}
-	if err == nil {
-		err = store.CheckReserved(&meta.Meta, reserved)
-	}
-	if err != nil {
-		bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, scanned.Scan, err, walk.IsCorrupt(&scanned, err))
-		return ErrorResponse{Error: err.Error()}
-	}
-	if scanned.Corruption != "" {
-		return corrupt(s, &scanned)
-	}
-
-	replicas := status.Replicas(&wiring.Node, &wiring.Replicas)
-	i := slices.IndexFunc(replicas, func(r status.Replica) bool { return r.Shard == s })
-	if i < 0 {
-		return ErrorResponse{movedAway, askHolders(&wiring.Node, s)}
-	}
-
-	r := replicas[i]
-	return map[string]any{"shard": s, "role": r.Role, "users": store.Total(found), "epoch": r.Epoch, "lsn": meta.Last,
-		"reservations": reserved, "digest": strconv.FormatUint(hash.Sum64(), 16), "seconds": time.Since(began).Seconds()}
-}
-
-// verifyResponse lists the indexes of a replica by the result of their check.
-type verifyResponse struct {
-	Shard    int      `json:"shard"`
-	Correct  []string `json:"correct"`
-	Building []string `json:"building"` // enabled, but still being built or waiting to be rebuilt
-	Wrong    []string `json:"wrong"`
-	Faults   uint64   `json:"faults"` // how often an index was found wrong since the node started, excluding this check
-}
-
-// handleVerify compares the indexes of a local replica with its users. If an index is wrong, it triggers a rebuild, as
-// the background scrub does.
-func handleVerify(wiring *bus.Wiring, args []string) any {
-	s, err := strconv.Atoi(args[0])
-	if err != nil || !hasReplica(wiring, s) {
-		return ErrorResponse{"invalid shard", "VERIFY shard: a local shard (SHARDS lists them)"}
-	}
-
-	scanned := bus.OpenScan(&wiring.Replicas, s, bus.ScanUsers)
-	defer store.CloseScan(scanned.Scan)
-	if scanned.View.Epoch > 0 && !shard.HasRole(scanned.View, wiring.Self) {
-		return ErrorResponse{movedAway, askHolders(&wiring.Node, s)}
-	}
-	if scanned.Corruption != "" {
-		return corrupt(s, &scanned)
-	}
-
-	cursor, cursorErr := store.NewCursor(scanned.Scan)
-	check, err := walk.NewCheck(scanned.Scan, cursor)
-	err = cmp.Or(cursorErr, err)
-
-	for err == nil && !check.Indexes.Done {
-		var users []shard.Record
-		users, _, err = walk.Advance(&check)
-		store.Expect(&check.Indexes, index.Derive(&check.Indexes.Built, wiring.Layout, users, nil))
-	}
-	if err != nil {
-		bus.ReportReadError(&wiring.Node, &wiring.Replicas, s, scanned.Scan, err, walk.IsCorrupt(&scanned, err))
-		return ErrorResponse{Error: err.Error()}
-	}
-
-	wrong := walk.WrongIndexes(&check, scanned.Indexes)
-	if wrong != 0 {
-		bus.RejectIndexes(&wiring.Node, &wiring.Replicas, s, &scanned.Indexes, wrong, "found by VERIFY")
-	}
-
-	enabled := views.EnabledIndexes(wiring.State.Load())
-	response := verifyResponse{s, []string{}, []string{}, []string{}, scanned.Indexes.Faults}
-	for i := range index.Slots {
-		isComplete := index.Has(scanned.Indexes.Ready, i) && check.Indexes.Progress[i] == index.Complete
-
-		switch name := index.NameOf(&check.Indexes.Fields, i); {
-		case index.Has(wrong, i):
-			response.Wrong = append(response.Wrong, name)
-		case isComplete && name == index.NameOf(&enabled.Fields, i):
-			response.Correct = append(response.Correct, name)
-		case index.Has(enabled.Set, i):
-			response.Building = append(response.Building, index.NameOf(&enabled.Fields, i))
-		}
-	}
-
-	return response
 }
 
 // hasReplica reports whether s is a valid shard number and this node has a replica of it.

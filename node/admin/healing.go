@@ -14,7 +14,7 @@ import (
 	"tandem/wire/textapi"
 )
 
-// healingTick is the time between two looks at the nodes.
+// healingTick is the interval at which RunHealing observes the nodes.
 const healingTick = time.Second
 
 // RunHealing keeps track of which nodes respond and keep up. On the Raft leader it also does what an operator would: it
@@ -30,7 +30,8 @@ func RunHealing(wiring *bus.Wiring) {
 		report := bus.InspectViews(&wiring.Peers)
 		watch = healing.Observe(watch, report.Responding, int64(healingTick))
 
-		// A new Raft leader takes every connected node for present, even one whose disk has failed.
+		// Act only from a term's second tick on. A new Raft leader assumes that every connected node responds, even one
+		// whose disk has failed.
 		leads := report.Lead == report.Member && report.Term == term
 		term = report.Term
 		if report.Responding == nil {
@@ -50,6 +51,7 @@ func RunHealing(wiring *bus.Wiring) {
 			continue
 		}
 
+		// Plan the next topology, and propose it unless a node's report is missing or a release is too old.
 		wish := healing.Wanted(&state, &watch, timing, survey.pressed)
 		next, waiting := healing.Plan(&state, wish, survey.Survey)
 		for _, node := range wish.Without {
@@ -71,29 +73,36 @@ func RunHealing(wiring *bus.Wiring) {
 	}
 }
 
-// describeHealing lists the nodes that are silent, sick or out of the ring. waiting is why the wish is unfulfilled.
+// describeHealing lists the nodes that are silent, sick or out of the ring. waiting is why the ring is not yet as
+// wished.
 func describeHealing(state *views.State, watch *healing.Watch, timing healing.Timing, wish healing.Wish,
 	waiting string) []textapi.Healing {
 	var list []textapi.Healing
 	t := &state.Topology
 
 	for _, node := range shard.Unhealed(*t).Ring {
-		inRing, unwanted := slices.Contains(t.Ring, node), slices.Contains(wish.Without, node)
+		inRing := slices.Contains(t.Ring, node)
+		unwanted := slices.Contains(wish.Without, node)
 		silent := watch.Silent[node] > 0
 		sick := !silent && healing.IsSick(watch, node, timing)
-		if (inRing && !silent && !sick) || t.Slots[node].Status != shard.SlotActive {
+		healthy := !silent && !sick
+		if (inRing && healthy) || t.Slots[node].Status != shard.SlotActive {
 			continue
 		}
 
 		const second = int64(time.Second)
-		h := textapi.Healing{Node: t.Slots[node].Name, Sick: sick, Seconds: (wish.Left[node] + second - 1) / second}
-		lacks := slices.ContainsFunc(state.Views, func(v shard.View) bool { return shard.HasRole(v, node) && !v.InSync })
-		if inRing == unwanted || (unwanted && lacks) {
+		secondsLeft := (wish.Left[node] + second - 1) / second // rounded up
+		h := textapi.Healing{Node: t.Slots[node].Name, Sick: sick, Seconds: secondsLeft}
+
+		isUnsynced := func(v shard.View) bool { return shard.HasRole(v, node) && !v.InSync }
+		hasUnsynced := slices.ContainsFunc(state.Views, isUnsynced) // one of its shards still lacks a replica
+		misplaced := inRing == unwanted                             // it has yet to leave the ring, or to return to it
+		if misplaced || (unwanted && hasUnsynced) {
 			h.Reason = waiting
 		}
 
 		switch {
-		case !silent && !sick:
+		case healthy:
 			h.State = textapi.HealingReturned
 		case unwanted && (inRing || h.Reason != ""):
 			h.State = textapi.HealingWaiting
@@ -101,7 +110,7 @@ func describeHealing(state *views.State, watch *healing.Watch, timing healing.Ti
 			h.State = textapi.HealingPending
 		case inRing:
 			h.State = textapi.HealingOff
-		case lacks:
+		case hasUnsynced:
 			h.State = textapi.HealingRunning
 		default:
 			h.State = textapi.HealingDone
@@ -112,7 +121,8 @@ func describeHealing(state *views.State, watch *healing.Watch, timing healing.Ti
 	return list
 }
 
-// logHealing logs the nodes whose state has changed. A reason can contain sizes, so a different one is no news.
+// logHealing logs the nodes whose state has changed. A changed reason alone is not logged, because it can contain
+// sizes that change all the time.
 func logHealing(log *slog.Logger, before, after []textapi.Healing) {
 	former := map[string]textapi.Healing{}
 	for _, h := range before {
@@ -137,6 +147,7 @@ func logHealing(log *slog.Logger, before, after []textapi.Healing) {
 		}
 	}
 
+	// What is left in former are the nodes that are no longer listed.
 	for _, h := range former {
 		if h.State == textapi.HealingReturned {
 			log.Info("healing: a node that is back gets its share", "peer", h.Node)

@@ -14,6 +14,7 @@ import (
 // notLearnt is the error of a command that needs the cluster state before the node has it.
 const notLearnt = "this node has not learned the cluster's state since it started"
 
+// handleNodes describes the cluster's nodes, and what a running operation is waiting for.
 func handleNodes(wiring *bus.Wiring, _ []string) any {
 	report := bus.InspectViews(&wiring.Peers)
 	if !report.Learnt {
@@ -50,8 +51,8 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 }
 
 // withTopology returns state with its topology filled in. A cluster whose nodes have never changed stores no topology,
-// so in that case it is derived from this node's settings. So are the addresses of a copy, whose first change therefore
-// replaces all inherited ones at once (rule R103).
+// so in that case it is derived from this node's settings. In a copy of a cluster, the settings also replace the
+// addresses that were inherited from the original, so the copy's first change replaces them all at once (rule R103).
 func withTopology(wiring *bus.Wiring, state views.State) views.State {
 	state.Topology.Roster = shard.Disinherit(state.Topology.Roster, *wiring.Membership.OwnSince.Load(), wiring.Configured)
 	if state.Topology.Revision == 0 {
@@ -105,7 +106,8 @@ func describeNodes(state *views.State, final shard.Ending) *textapi.Nodes {
 		nodes.Nodes = append(nodes.Nodes, entry)
 	}
 
-	// A healing lasts as long as a node is dead, and nobody should wait for that.
+	// A healing lasts as long as a node is dead. Once it has nothing to move, it is not shown, so that no tool
+	// waits for its end.
 	moves := slices.Concat(shard.Moves(t, state.Views), final.Later)
 	idle := t.Operation.Healing && len(moves) == 0 && len(t.Ring) < len(final.Ring)
 	if t.Operation.Kind == shard.NoOperation || idle {
@@ -144,6 +146,7 @@ func describePlacement(state views.State) textapi.Placement {
 	return p
 }
 
+// handleMoves lists the progress of the replicas that this node, as their leader, is copying to other nodes.
 func handleMoves(wiring *bus.Wiring, _ []string) any {
 	list := []textapi.Progress{}
 	for _, info := range bus.InspectReplicas(&wiring.Replicas) {

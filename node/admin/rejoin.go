@@ -22,11 +22,14 @@ func handleRejoin(wiring *bus.Wiring, _ []string) any {
 		return ErrorResponse{"too many stores were set aside in " + wiring.Config.Data, "their removal"}
 	}
 
+	// The reason decides the store's fate: an emptied store is deleted, and any other is only set aside.
 	reason := store.ErrEmptiedStore
 	for _, info := range bus.InspectReplicas(&wiring.Replicas) {
-		k := info.State.Keeping
-		witnessed := k != nil && k.Suffix.Bytes > 0 && (k.EndedAt == 0 || k.Aside)
-		if witnessed || info.State.Log.Submitted > 0 || info.Users > 0 || info.State.Damage.Reason != "" {
+		r := &info.State
+		hasSuffix := r.Keeping != nil && r.Keeping.Suffix.Bytes > 0
+		needsSuffix := hasSuffix && (r.Keeping.EndedAt == 0 || r.Keeping.Aside)
+		hasWrites := r.Log.Submitted > 0 || info.Users > 0
+		if needsSuffix || hasWrites || r.Damage.Reason != "" { // a corrupt replica may have more than it shows
 			reason = store.ErrRemovedStore
 		}
 	}

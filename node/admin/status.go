@@ -137,10 +137,10 @@ func addReplicaCounts(s *textapi.Status, replicas []status.Replica, self int) {
 	var views []shard.View
 	for _, r := range replicas {
 		switch r.Role {
-		case "leader":
+		case bus.RoleLeader:
 			s.Leads++
 			s.Replication[r.Replication]++
-		case "backup":
+		case bus.RoleBackup:
 			s.Backs++
 		}
 		if r.Error != "" {

@@ -50,13 +50,15 @@ const (
 	forcing        = false
 )
 
-// constraintStep returns the changeStep of a constraint. Creating one that is not verified repeats its check. With
-// keepOptions, it refuses to remove all options of a field, which a tool that does not know of them would otherwise do.
-// Nor does it then remove shard.Each, without which every write of an array would fail.
+// constraintStep returns the changeStep of a constraint. Creating a constraint that is not verified repeats its check.
+//
+// With keepOptions, the step refuses to remove all options of a field, which a tool that does not know of options would
+// otherwise do. It also refuses to remove shard.Each, without which every write of an array would fail.
 func constraintStep(keepOptions bool) changeStep {
 	return func(first, now *views.State, name string, create bool) (_ []byte, result *textapi.IndexResult) {
-		latest := latestEnabled(&now.Constraints, shard.FieldOf(name))
-		losesAll := name == shard.FieldOf(name) && latest != shard.FieldOf(latest)
+		field := shard.FieldOf(name) // the name without its options
+		latest := latestEnabled(&now.Constraints, field)
+		losesAll := name == field && latest != shard.FieldOf(latest)
 		losesEach := shard.HasOption(latest, shard.Each) && !shard.HasOption(name, shard.Each)
 		if keepOptions && (losesAll || losesEach) {
 			return nil, &textapi.IndexResult{Code: textapi.Refused, Error: "the field has the constraint " + latest +
@@ -65,20 +67,22 @@ func constraintStep(keepOptions bool) changeStep {
 
 		before, all := &first.Constraints, &now.Constraints
 		c := shard.ConstraintOn(all, name)
-		begun := c.State != shard.Checking || c.Since > before.Revision
+		checkIsOld := c.State == shard.Checking && c.Since <= before.Revision // it began before this command
 		needs, fits := shard.VersionToAdd(all, name)
 
+		// A drop is done when no constraint of that name is enabled, a creation when it is the latest one of its field.
 		scope, goal := name, ""
 		if create {
-			scope, goal = shard.FieldOf(name), name
+			scope, goal = field, name
 		}
+		done := all.Revision > before.Revision && latestEnabled(all, scope) == goal && !checkIsOld
 
 		switch {
-		case !create && first.Version < capability.Unique:
+		case !create && first.Version < capability.Unique: // there is nothing to drop
 			result = &textapi.IndexResult{}
 		case first.Version < capability.Unique:
 			result = &textapi.IndexResult{Code: textapi.Refused, Error: noConstraintsYet}
-		case all.Revision > before.Revision && latestEnabled(all, scope) == goal && begun:
+		case done:
 			result = &textapi.IndexResult{Revision: all.Revision, Changed: latestEnabled(before, scope) != goal}
 		case !create:
 			return views.DropEntry(all.Revision, name), nil

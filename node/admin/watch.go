@@ -19,7 +19,8 @@ const keepAliveInterval = 5 * time.Second
 
 // handleWatch parses the filter of WATCH and returns a bus.Watcher, which makes Serve stream events.
 func handleWatch(wiring *bus.Wiring, args []string) any {
-	sub := bus.Watcher{Shard: -1, Lines: make(chan any, bus.WatchQueueSize), Writes: len(args) > 0}
+	const allShards = -1
+	sub := bus.Watcher{Shard: allShards, Lines: make(chan any, bus.WatchQueueSize), Writes: len(args) > 0}
 
 	switch {
 	case len(args) == 0, len(args) == 1 && args[0] == "writes":

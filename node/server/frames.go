@@ -5,12 +5,15 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"net"
 	"time"
 
 	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/views"
 	"tandem/wire"
 )
 
@@ -181,4 +184,37 @@ func admitFrame(conn *bus.Conn, m *wire.Message) bool {
 	}
 
 	return true
+}
+
+// newConn creates a wire-protocol connection, with limits on its requests in flight and its list pages.
+func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greeting) *bus.Conn {
+	other := shard.NoNode
+	if hello.Role == shard.RoleNode {
+		other = shard.SlotOf(node.Roster.Load().Slots, hello.Name)
+	}
+
+	// Ignore the peer's member id if it contains the wrong node number. A new store guesses its number from its
+	// settings until it has seen the list of nodes. With a wrong guess, it could be mistaken for the replacement of
+	// another node's store.
+	member := hello.Store
+	if shard.NodeOf(member) != other {
+		member = 0
+	}
+
+	// forwardControl takes this value when the peer first takes part in leases or Raft.
+	process := make(chan bus.PeerProcess, 1)
+	process <- bus.PeerProcess{Member: member, Start: views.Start(hello.Start), Participates: true}
+
+	return &bus.Conn{
+		Raw:         raw,
+		Codec:       codec,
+		Peer:        other,
+		Direct:      hello.Role == shard.RoleClient,
+		Store:       member,
+		Unconfirmed: process,
+		Out:         make(chan bus.Responses, bus.MaxInFlight+bus.MaxInFlight/4),
+		Slots:       make(chan struct{}, bus.MaxInFlight),
+		Pages:       make(chan struct{}, max(1, node.Config.BufferedPerConnMB<<20/bus.MaxPageBytes)),
+		Done:        make(chan struct{}),
+	}
 }

@@ -1,15 +1,11 @@
 package server
 
 import (
-	"crypto/tls"
-	"errors"
 	"fmt"
-	"net"
 	"time"
 
 	"tandem/internal/capability"
 	"tandem/internal/host"
-	"tandem/node/admin"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/views"
@@ -86,7 +82,8 @@ func checkHello(wiring *bus.Wiring, m *wire.Message) *wire.Message {
 		return nil
 	}
 
-	// An error frame cannot name a recovery. From this node's greeting, the dialer reaches the same verdict.
+	// An error frame cannot name a recovery. So if either side predates one, send a welcome instead: from its greeting,
+	// the dialler reaches the same verdict.
 	isNode := theirs.Role == shard.RoleNode
 	outdated := shard.Predates(&mine, &theirs)
 	if outdated && isNode {
@@ -112,11 +109,12 @@ func welcome(wiring *bus.Wiring, conn *bus.Conn, hello *wire.Message) func() {
 
 	known := wire.StoreStart{}
 	var tally views.Tally
-	other := conn.Peer
+
 	// Tell a dialling node which run of its process this node last heard of. If the dialling node's store has no record
 	// of that run, the store was restored to an earlier state (rule R23). The lookup must come before the current run
 	// is recorded.
-	if wiring.Started && other >= 0 {
+	if wiring.Started && isFromNode(conn) {
+		other := conn.Peer
 		status := bus.InspectViews(&wiring.Peers)
 		if other < len(status.Known) && status.State.Members[other] == conn.Store {
 			known = wire.StoreStart(status.Known[other])
@@ -140,7 +138,7 @@ func welcome(wiring *bus.Wiring, conn *bus.Conn, hello *wire.Message) func() {
 		go forceReconnect(conn, origin.Known)
 	}
 
-	if other >= 0 {
+	if isFromNode(conn) {
 		return nil
 	}
 	wiring.ViewSubscriptions <- bus.ViewSubscription{Conn: conn}
@@ -168,53 +166,4 @@ func forceReconnect(conn *bus.Conn, trigger <-chan struct{}) {
 	}
 
 	conn.Raw.Close() // also stops its reader
-}
-
-// tlsRequired is the error for clients that connect without TLS.
-const tlsRequired = "this node accepts TLS only: gateways and nodes need --certs, operators a debug certificate"
-
-// rejectPlaintext tells a client, in its own protocol, that TLS is required.
-func rejectPlaintext(c client, err error) {
-	plain := tls.RecordHeaderError{}
-	if !errors.As(err, &plain) || plain.Conn == nil {
-		return
-	}
-
-	bus.RecordRejection(c.wiring.Rejected, certRejection(c, tlsRequired))
-
-	var response []byte
-	if isText(plain.RecordHeader[0]) {
-		response = []byte(admin.ErrorResponse{Error: tlsRequired, Expected: "TLS 1.3"}.Line() + "\n")
-	} else {
-		response = wire.NewCodec().AppendFrame(nil, bus.ErrorFrame(0, wire.WrongCertificate, tlsRequired))
-	}
-	_, _ = plain.Conn.Write(response)
-}
-
-// certRejection describes a client's rejected certificate, for the log and STATUS.
-func certRejection(c client, text string) bus.Rejection {
-	host, _, _ := net.SplitHostPort(c.raw.RemoteAddr().String())
-	return bus.Rejection{Peer: "client at " + host, Mismatch: shard.OtherCertificate, Text: text}
-}
-
-// checkCertificate checks a hello against the client's certificate, and returns the error frame to send, or nil. It
-// replaces the name in the hello with the name in the certificate.
-func checkCertificate(c client, m *wire.Message) *wire.Message {
-	text := c.certError
-	switch {
-	case text == "" && m.Kind == wire.Error: // the client rejects this node's certificate
-		bus.RecordRejection(c.wiring.Rejected,
-			bus.Rejection{Peer: c.identity.Role + " " + c.identity.Name, Mismatch: shard.OtherCertificate,
-				Text: m.Text, ByPeer: true})
-		return m
-	case text == "" && m.Kind == wire.Hello:
-		text = shard.Unentitled(c.identity, c.wiring.Config.Cluster, m.Greeting.Role, m.Greeting.Name)
-		m.Greeting.Name = c.identity.Name
-	}
-	if text == "" {
-		return nil
-	}
-
-	bus.RecordRejection(c.wiring.Rejected, certRejection(c, text))
-	return bus.ErrorFrame(m.ID, wire.WrongCertificate, text)
 }

@@ -30,9 +30,11 @@ func serveIndexSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clien
 		q.Terms = search.Compile(bus.FilterOf(m), (*search.SimpleQuery)(m.Query), nil)
 	}
 
+	// response stays nil for as long as the search can go on. The scans are closed in any case.
 	shards, response := openShards(replicas, m)
 	indexes := walk.ReadyIndexes(shards)
-	mayChoose := len(m.Set) > 0 || slices.Contains(indexes.Fields, q.Index) // an earlier gateway chooses for itself
+	// A gateway that sends a set of shards lets the node choose the indexes. An earlier one names its own.
+	mayChoose := len(m.Set) > 0 || slices.Contains(indexes.Fields, q.Index)
 	if response == nil && (!mayChoose || search.IndexesFor(q, indexes.Fields) == nil) {
 		response = lackOfIndex(node, m)
 	}
@@ -44,7 +46,8 @@ func serveIndexSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clien
 	if response == nil {
 		matcher := search.NewMatcher(q)
 		s := walk.NewIndexSearch(node.Layout, m, shards, indexes, matcher, search.PlansFor(matcher, indexes.Fields))
-		for until := host.Clock() + int64(searchTime); response == nil; {
+		until := host.Clock() + int64(searchTime)
+		for response == nil {
 			switch walk.NextTurn(s, until) {
 			case walk.Sampling:
 				walk.Sample(s)
@@ -88,6 +91,7 @@ func openShards(replicas *bus.Replicas, m *wire.Message) (shards []bus.ShardScan
 		replicas.ByShard[s].Scans <- request
 	}
 
+	// The scans arrive in any order, and are returned in that of the set.
 	shards = make([]bus.ShardScan, len(set))
 	for range set {
 		scanned := <-opened

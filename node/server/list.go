@@ -14,9 +14,6 @@ import (
 // pageTimeout is how long a client may take to read each page of a list, except the last page.
 const pageTimeout = time.Second
 
-// slotTimeout is how long a request waits for a slot of a page or a scan before it is rejected as busy.
-const slotTimeout = 200 * time.Millisecond
-
 // serveList serves a list from one scan of its shard. Each page is read while the previous one is sent. No page is sent
 // before the replica has confirmed that the scan contains only committed writes (rules R1, R2).
 func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, conn *bus.Conn, m *wire.Message) {
@@ -31,7 +28,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 	purpose := bus.ScanUsers
 	start, read := walk.StartPage, walk.ReadPage
 	switch {
-	case m.Kind == wire.List:
+	case m.Kind == wire.List: // no filter, so no index
 	case shard.IndexFor(&filter) == shard.EmailIndex:
 		purpose = bus.ScanEmail
 		start, read = walk.StartEmail, walk.ReadFiltered
@@ -43,7 +40,9 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 	request := requestScan(replicas, s, purpose, &filter)
 	scanned := <-request.opened
 
-	var last *wire.Message         // the final frame: an error or the last page
+	// Setting last, to an error or to the last page, skips all further steps. A list by an index waits for the
+	// confirmation now. Any other list reads its first page meanwhile.
+	var last *wire.Message
 	confirmed := request.confirmed // nil once the scan is confirmed
 	if m.Kind == wire.ListBy {
 		last = confirmIndexed(node, m.ID, s, &scanned, &filter, confirmed)
@@ -53,6 +52,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 		last = reserveScan(clients, m.ID, confirmed)
 	}
 
+	// Find the first user. An error is reported by the first turn of the loop below.
 	var users uint64
 	var cursor walk.Cursor
 	var err error
@@ -63,6 +63,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 
 	var sent chan struct{} // closed once the previous page is written
 	for last == nil {
+		// Read a page, holding a slot of clients.Scans only while reading.
 		page := &wire.Message{Kind: wire.Page, ID: m.ID, Shard: m.Shard, Users: users}
 		var busy *wire.Message
 		if err == nil {
@@ -75,6 +76,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 		page.More = cursor.Remaining > 0
 		page = bus.ForVersion(page, conn.Codec.Version())
 
+		// The first page waits for the confirmation, and each later one until the page before it is written.
 		switch {
 		case busy != nil:
 			last = busy
@@ -88,10 +90,12 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 			last = awaitSent(m.ID, sent, conn.Done)
 		}
 
-		if last == nil && page.More {
+		switch {
+		case last != nil: // the list has failed
+		case page.More:
 			sent = make(chan struct{})
 			bus.Deliver(conn, bus.Responses{Frames: encodePage(conn.Codec, page), Sent: sent})
-		} else if last == nil {
+		default:
 			last = page
 		}
 	}
@@ -119,57 +123,6 @@ func encodePage(codec wire.Codec, page *wire.Message) []byte {
 	size := bus.EntryOverhead + len(page.Text) + bus.RecordsSize(page.Records)
 
 	return codec.AppendFrame(make([]byte, 0, size), page)
-}
-
-// reservePage takes a slot of conn.Pages and a slot of clients.Pages. These slots limit the number of pages in
-// memory. It returns an error frame on timeout.
-func reservePage(clients *bus.Clients, conn *bus.Conn, id uint64) *wire.Message {
-	timeout := time.After(slotTimeout)
-
-	text := "too many pages are waiting for clients to read them"
-	rejection := bus.ErrorFrame(id, wire.Busy, text)
-
-	select {
-	case conn.Pages <- struct{}{}:
-	case <-timeout:
-		return rejection
-	}
-
-	select {
-	case clients.Pages <- struct{}{}:
-		return nil
-	case <-timeout:
-		<-conn.Pages
-		return rejection
-	}
-}
-
-func releasePage(clients *bus.Clients, conn *bus.Conn) {
-	<-clients.Pages
-	<-conn.Pages
-}
-
-// reserveScan takes a slot of clients.Scans, which limits concurrent reads from scans. It returns an error frame if no
-// slot becomes free in time, which happens when disk reads hang. It also returns one if confirmed already holds the
-// replica's refusal to serve the scan.
-func reserveScan(clients *bus.Clients, id uint64, confirmed chan shard.Reply) *wire.Message {
-	if !bus.Offer(clients.Scans, struct{}{}) { // create a timer only if there is no free slot
-		select {
-		case clients.Scans <- struct{}{}:
-		case <-time.After(slotTimeout):
-			return bus.ErrorFrame(id, wire.Busy, "too many pages are waiting for disk reads")
-		}
-	}
-
-	if r, ok := bus.Poll(confirmed); ok {
-		confirmed <- r
-		if r.Refusal != 0 {
-			<-clients.Scans
-			return bus.ErrorFrame(id, bus.ErrorCodes[r.Refusal], r.Reason)
-		}
-	}
-
-	return nil
 }
 
 // awaitSent waits until a page is sent, or returns the error frame that ends the list.

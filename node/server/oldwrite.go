@@ -11,8 +11,8 @@ import (
 	"tandem/wire/peer"
 )
 
-// fieldsForVersion returns the field bits of a write, with those that say what a sender with the given protocol version
-// does not know of.
+// fieldsForVersion adapts the field bits of a write to its sender's protocol version. It clears the bits that the
+// sender cannot have meant, and adds flags that tell the leader which features the sender does not know.
 func fieldsForVersion(fields uint8, version uint64) uint8 {
 	if version < capability.AttributeFrames {
 		fields = fields&(wire.HasName|wire.HasEmail|wire.HasGroup) | shard.OldClient
@@ -43,7 +43,7 @@ func writeForOldGateway(wiring *bus.Wiring, from bus.Caller, e *replica.Event) {
 	peer.SetOutcome(m, &reply)
 	m.Touched = max(m.Touched, 1)
 	switch reply.Refusal {
-	case 0:
+	case 0: // not refused
 	case shard.Unavailable: // the leader may still execute the write
 		m = bus.ErrorFrame(from.ID, wire.AnswerLost, reply.Reason)
 	default:

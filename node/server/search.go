@@ -50,9 +50,10 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, p
 		_, cursor, err := walk.StartPage(node.Layout, &scanned, m)
 		if err == nil {
 			// A raw scan is faster, but may see wiped users, so only an ordinary one proves corruption.
-			hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime), true)
+			const raw, ordinary = true, false
+			hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime), raw)
 			if errors.Is(err, shard.ErrScan) || errors.Is(err, store.ErrValue) {
-				hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime/2), false)
+				hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime/2), ordinary)
 			}
 		}
 		<-clients.Scans
@@ -83,8 +84,8 @@ func admitSearch(node *bus.Node, clients *bus.Clients, conn *bus.Conn, m *wire.M
 	return rejection
 }
 
-// pauseAfter pauses in proportion to the work of a search since began. The client searches on when it gets the
-// response, so delaying that leaves the CPU to other requests.
+// pauseAfter pauses in proportion to the work of a search since began. The client asks for the next part only when it
+// has the response, so delaying the response leaves the CPU to other requests.
 func pauseAfter(pace bus.Pace, began time.Time) {
 	time.Sleep(min(bus.BulkPause(pace, time.Since(began)), maxSearchPause))
 }

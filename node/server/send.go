@@ -6,14 +6,13 @@ import (
 	"net"
 	"os"
 	"runtime"
+	"slices"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"tandem/node/bus"
-	"tandem/shard"
-	"tandem/shard/views"
 	"tandem/wire"
 )
 
@@ -22,42 +21,10 @@ const freeBufferBytes = 64 << 10
 
 // batch is the responses that are sent in one socket write.
 type batch struct {
-	frames    []byte
+	frames    []byte            // encoded, one after another
 	unread    int               // bytes that count against the buffer limits; list pages are limited separately
 	slots     int               // number of requests that this batch completes
 	pagesSent []chan<- struct{} // closed once this batch is written
-}
-
-// newConn creates a wire-protocol connection, with limits on its requests in flight and its list pages.
-func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greeting) *bus.Conn {
-	other := -1
-	if hello.Role == shard.RoleNode {
-		other = shard.SlotOf(node.Roster.Load().Slots, hello.Name)
-	}
-
-	// Ignore the peer's member id if it contains the wrong node number. A new store guesses its number from its
-	// settings until it has seen the list of nodes. With a wrong guess, it could be mistaken for the replacement of
-	// another node's store.
-	member := hello.Store
-	if shard.NodeOf(member) != other {
-		member = 0
-	}
-
-	process := make(chan bus.PeerProcess, 1)
-	process <- bus.PeerProcess{Member: member, Start: views.Start(hello.Start), Participates: true}
-
-	return &bus.Conn{
-		Raw:         raw,
-		Codec:       codec,
-		Peer:        other,
-		Direct:      hello.Role == shard.RoleClient,
-		Store:       member,
-		Unconfirmed: process,
-		Out:         make(chan bus.Responses, bus.MaxInFlight+bus.MaxInFlight/4),
-		Slots:       make(chan struct{}, bus.MaxInFlight),
-		Pages:       make(chan struct{}, max(1, node.Config.BufferedPerConnMB<<20/bus.MaxPageBytes)),
-		Done:        make(chan struct{}),
-	}
 }
 
 // sendResponses owns the sending side of a connection, and writes all queued responses in one system call. If the
@@ -71,16 +38,21 @@ func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finishe
 	codec := conn.Codec.WithBuffers()
 	written := make(chan error, 1)
 
-	var waiting []bus.Responses
-	var writing batch     // the batch being written; empty unless finishWrite is running
-	var unread, added int // bytes of unsent responses: in total, and just queued
-	var taken int         // units of clients.Buffered that this connection holds
-	var last bool         // the reader has finished
-	var announced uint64  // the revision of the private attributes that the client knows
+	var waiting []bus.Responses // encoded, but not yet in a batch
+	var writing batch           // the batch being written; empty unless finishWrite is running
+	var unread, added int       // bytes of unsent responses: in total, and just queued
+	var taken int               // units of clients.Buffered that this connection holds
+	var readerDone bool         // finished has been closed
+	var announced uint64        // the revision of the private attributes that the client knows
 	var err error
 
-	// first is where the responses begin in waiting: at the start, the welcome precedes them.
-	for first := 1; err == nil && (!last || len(waiting)+len(writing.frames) > 0); first = 0 {
+	// Nothing may overtake the welcome. It is the first element of waiting, during the first turn only.
+	for welcomes := 1; err == nil; welcomes = 0 {
+		allSent := len(waiting) == 0 && len(writing.frames) == 0
+		if readerDone && allSent {
+			break
+		}
+
 		select {
 		case r := <-conn.Out:
 			// Frames from a replica loop are worth batching. Single messages, such as pongs, are sent without delay.
@@ -95,17 +67,20 @@ func sendResponses(node *bus.Node, clients *bus.Clients, conn *bus.Conn, finishe
 		case <-finished:
 			waiting, added = queueResponses(codec, waiting, conn.Out, bus.Responses{})
 			unread += added
-			last = true
+			readerDone = true
 			finished = nil
 		}
 
-		if private := node.Private.Load(); err == nil && private.Revision != announced && len(waiting) >= first {
-			waiting, err = announcePrivate(codec, waiting, first, private)
+		// The client must learn of new private attributes before it gets a user that may have them.
+		if private := node.Private.Load(); err == nil && private.Revision != announced && len(waiting) >= welcomes {
+			waiting, err = announcePrivate(codec, waiting, welcomes, private)
 			announced = private.Revision
 		}
 
-		for sent := 0; err == nil && len(waiting) > 0 && len(writing.frames) == 0; {
+		// Write batches until the kernel takes only part of one.
+		for err == nil && len(waiting) > 0 && len(writing.frames) == 0 {
 			writing, waiting = fillBatch(writing, waiting)
+			var sent int
 			sent, err = send(writing.frames)
 			if sent == len(writing.frames) {
 				unread -= writing.unread
@@ -144,7 +119,7 @@ func reserveBuffer(node *bus.Node, clients *bus.Clients, taken, bytes int) (int,
 			errSlowClient, bytes, limit)
 	}
 
-	want := max(0, bytes-freeBufferBytes+bus.BufferUnit-1) / bus.BufferUnit
+	want := max(0, bytes-freeBufferBytes+bus.BufferUnit-1) / bus.BufferUnit // rounded up
 	for ; taken > want; taken-- {
 		<-clients.Buffered
 	}
@@ -165,7 +140,7 @@ func queueResponses(codec wire.Codec, waiting []bus.Responses, more <-chan bus.R
 	for size := 0; ; {
 		if m := r.Message; m != nil {
 			switch m.Kind {
-			case wire.Outcome, wire.Counts, wire.Matches, wire.Page, wire.Error:
+			case wire.Outcome, wire.Counts, wire.Matches, wire.Page, wire.Error: // these complete a request
 				r.Count++
 			}
 			r.Frames = codec.AppendFrame(r.Frames, bus.ForVersion(m, codec.Version()))
@@ -176,7 +151,7 @@ func queueResponses(codec wire.Codec, waiting []bus.Responses, more <-chan bus.R
 		}
 
 		size += len(r.Frames)
-		if r.Sent == nil {
+		if r.Sent == nil { // otherwise it is a page, which has limits of its own
 			unread += len(r.Frames)
 		}
 		if size > wire.PageBytes {
@@ -202,7 +177,7 @@ func fillBatch(b batch, waiting []bus.Responses) (batch, []bus.Responses) {
 		}
 
 		if n == 0 && len(r.Frames) > bus.BufferUnit {
-			b.frames = r.Frames[:len(r.Frames):len(r.Frames)]
+			b.frames = slices.Clip(r.Frames) // so that appending never writes to the response's memory
 		} else {
 			b.frames = append(b.frames, r.Frames...)
 		}
@@ -215,10 +190,7 @@ func fillBatch(b batch, waiting []bus.Responses) (batch, []bus.Responses) {
 		}
 	}
 
-	rest := waiting[:copy(waiting, waiting[n:])]
-	clear(waiting[len(rest):])
-
-	return b, rest
+	return b, slices.Delete(waiting, 0, n)
 }
 
 // release frees the request slots of a batch that was sent, and returns the batch emptied for reuse. A large buffer is

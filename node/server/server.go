@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"maps"
 	"net"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -20,8 +17,9 @@ import (
 )
 
 const (
-	handshakeTimeout = 10 * time.Second // time allowed to complete a handshake
-	readBuffer       = 32 << 10         // size of each connection's read buffer, in bytes
+	handshakeTimeout = 10 * time.Second      // time allowed to complete a handshake
+	acceptRetryDelay = 50 * time.Millisecond // pause after a failure to accept a connection
+	readBuffer       = 32 << 10              // size of each connection's read buffer, in bytes
 )
 
 // Serve accepts connections until the listener is closed. The capacity of slots limits how many are open. Each
@@ -36,7 +34,7 @@ func Serve(wirings *atomic.Pointer[bus.Wiring], listener net.Listener, slots cha
 		}
 		if err != nil { // for example, out of file descriptors; open connections are unaffected
 			wiring.Log.Warn("cannot accept a connection; retrying", "error", err)
-			time.Sleep(50 * time.Millisecond)
+			time.Sleep(acceptRetryDelay)
 			<-slots
 			continue
 		}
@@ -57,7 +55,8 @@ type client struct {
 
 // isText detects the protocol from a connection's first byte. Text commands start with a letter, frames with 0xce.
 func isText(first byte) bool {
-	lower := first | 0x20
+	const caseBit = 'a' - 'A'
+	lower := first | caseBit
 	return lower >= 'a' && lower <= 'z'
 }
 
@@ -132,35 +131,4 @@ func serveText(c client) {
 	}
 
 	admin.Serve(c.wiring, c.raw, c.in, isGateway)
-}
-
-// RunRegistry tracks the open connections. It logs connections that were closed because the client did not read its
-// responses, with at most one log line a second.
-func RunRegistry(events <-chan bus.ConnEvent, queries <-chan chan<- bus.ConnStats, log *slog.Logger) {
-	open := map[net.Conn]bus.ConnInfo{}
-	closedSlow := 0
-	var loggedAt time.Time
-
-	for {
-		select {
-		case e := <-events:
-			info := open[e.Raw]
-			switch {
-			case e.Closed:
-				delete(open, e.Raw)
-			case e.SlowReason == "":
-				open[e.Raw] = e.Info
-			default:
-				closedSlow++
-				if time.Since(loggedAt) > time.Second {
-					loggedAt = time.Now()
-					log.Warn("closed a connection that does not read its responses", "remote", info.Remote, "caller",
-						info.Caller, "reason", e.SlowReason, "total", closedSlow)
-				}
-			}
-		case reply := <-queries:
-			all := slices.AppendSeq(make([]bus.ConnInfo, 0, len(open)), maps.Values(open))
-			reply <- bus.ConnStats{Open: all, ClosedSlow: closedSlow}
-		}
-	}
 }
