@@ -1,8 +1,6 @@
 package certtool
 
 import (
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -10,8 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
-	"text/tabwriter"
 	"time"
 
 	"tandem/internal/proc"
@@ -47,6 +43,9 @@ const (
 	restDirName = "rest"
 )
 
+// day is the unit of --days and --ca-days.
+const day = 24 * time.Hour
+
 // errCerts is wrapped by the errors of this package.
 var errCerts = errors.New("certificates")
 
@@ -76,7 +75,7 @@ func (c initCerts) Run() error {
 		return err
 	}
 
-	ca, err := certs.NewAuthority(c.Cluster, time.Now(), time.Duration(c.CADays)*24*time.Hour)
+	ca, err := certs.NewAuthority(c.Cluster, time.Now(), time.Duration(c.CADays)*day)
 	if err != nil {
 		return err
 	}
@@ -121,15 +120,6 @@ func checkHosts(hosts []string) error {
 	return nil
 }
 
-// hostsOf returns the names and addresses that a certificate is valid for.
-func hostsOf(leaf *x509.Certificate) []string {
-	hosts := slices.Clone(leaf.DNSNames)
-	for _, ip := range leaf.IPAddresses {
-		hosts = append(hosts, ip.String())
-	}
-	return hosts
-}
-
 // issueCerts holds the flags of "node certs issue".
 type issueCerts struct {
 	issueFlags
@@ -162,24 +152,6 @@ func (c issueCerts) Run() error {
 	return writeNew(files)
 }
 
-// caName matches the name that certs.NewAuthority gives a CA, and captures its cluster.
-var caName = regexp.MustCompile(`^Tandem CA of ([^ ,]+)`)
-
-// clusterIn returns the cluster that a directory's certificates are for. Its CA decides, because the other certificates
-// may have been moved to their machines, or issued for a wrong cluster. They count only beside a CA from elsewhere.
-func clusterIn(found []issuedCert) string {
-	cluster := "tandem"
-	for _, f := range found {
-		if name := caName.FindStringSubmatch(f.leaf.Subject.CommonName); name != nil && f.leaf.IsCA {
-			return name[1]
-		}
-		if len(f.leaf.URIs) > 0 {
-			cluster = f.leaf.URIs[0].Host
-		}
-	}
-	return cluster
-}
-
 // issueFiles issues certificates, and returns their files. Each has a directory named after its subject.
 func issueFiles(c issueFlags, ca certs.Pair, wanted []certs.Wanted) ([]newFile, error) {
 	owner, err := parseOwner(c.Owner)
@@ -202,7 +174,7 @@ func issueFiles(c issueFlags, ca certs.Pair, wanted []certs.Wanted) ([]newFile, 
 			taken = append(taken, name)
 		}
 
-		want.Life = time.Duration(c.Days) * 24 * time.Hour
+		want.Life = time.Duration(c.Days) * day
 		pair, err := certs.Issue(ca, want, time.Now())
 		if err != nil {
 			return nil, err
@@ -210,7 +182,7 @@ func issueFiles(c issueFlags, ca certs.Pair, wanted []certs.Wanted) ([]newFile, 
 
 		dir := filepath.Join(c.Dir, name)
 		files = append(files, pairFiles(dir, pair, owner)...)
-		files = append(files, newFile{filepath.Join(dir, certs.CAName), ca.Cert, 0o644, owner})
+		files = append(files, newFile{path: filepath.Join(dir, certs.CAName), text: ca.Cert, mode: 0o644, owner: owner})
 	}
 	return files, nil
 }
@@ -218,8 +190,8 @@ func issueFiles(c issueFlags, ca certs.Pair, wanted []certs.Wanted) ([]newFile, 
 // pairFiles returns the files of a key, which only its owner can read, and of its certificate.
 func pairFiles(dir string, pair certs.Pair, owner *fileOwner) []newFile {
 	return []newFile{
-		{filepath.Join(dir, certs.KeyName), pair.Key, 0o600, owner},
-		{filepath.Join(dir, certs.CertName), pair.Cert, 0o644, owner},
+		{path: filepath.Join(dir, certs.KeyName), text: pair.Key, mode: 0o600, owner: owner},
+		{path: filepath.Join(dir, certs.CertName), text: pair.Cert, mode: 0o644, owner: owner},
 	}
 }
 
@@ -228,64 +200,4 @@ func readPair(dir string) (certs.Pair, error) {
 	cert, err := textfile.Read(filepath.Join(dir, certs.CertName))
 	key, keyErr := textfile.Read(filepath.Join(dir, certs.KeyName))
 	return certs.Pair{Cert: cert, Key: key}, errors.Join(err, keyErr)
-}
-
-// issuedCert is a certificate and its directory.
-type issuedCert struct {
-	dir  string
-	leaf *x509.Certificate
-}
-
-// listCerts reads the certificates of all subdirectories, including the CA's.
-func listCerts(dir string) ([]issuedCert, error) {
-	paths, _ := filepath.Glob(filepath.Join(dir, "*", certs.CertName)) // the pattern is well-formed
-	found := []issuedCert{}
-	for _, path := range slices.Sorted(slices.Values(paths)) {
-		text, err := textfile.Read(path)
-		if err != nil {
-			return nil, err
-		}
-
-		block, _ := pem.Decode(text)
-		if block == nil {
-			return nil, fmt.Errorf("%w: %s: expected PEM, found no certificate in that format", errCerts, path)
-		}
-		leaf, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, fmt.Errorf("%w: %s: %w", errCerts, path, err)
-		}
-		found = append(found, issuedCert{filepath.Dir(path), leaf})
-	}
-
-	if len(found) == 0 {
-		return nil, fmt.Errorf("%w: no certificate found in %s; create them with %s certs init", errCerts, dir,
-			proc.Program())
-	}
-	return found, nil
-}
-
-// showCerts holds the flags of "node certs show".
-type showCerts struct {
-	Dir string `help:"Directory of all certificates." default:"certs"`
-}
-
-// Run lists all certificates.
-func (c showCerts) Run() error {
-	found, err := listCerts(c.Dir)
-	if err != nil {
-		return err
-	}
-
-	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "directory\tsubject\tserial\tissuer\texpires\tdays left")
-	for _, f := range found {
-		subject := strings.Join(hostsOf(f.leaf), ",")
-		if len(f.leaf.URIs) > 0 {
-			subject = f.leaf.URIs[0].String()
-		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%d\n", f.dir, subject, f.leaf.SerialNumber.Text(16),
-			f.leaf.Issuer.CommonName, f.leaf.NotAfter.UTC().Format(time.DateOnly),
-			int(time.Until(f.leaf.NotAfter)/(24*time.Hour)))
-	}
-	return table.Flush()
 }

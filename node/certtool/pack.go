@@ -52,7 +52,7 @@ func (c packCerts) Run() error {
 		return err
 	}
 
-	if err = checkReloaded(c.Dir, cluster, all); err != nil {
+	if err = checkLoadable(c.Dir, cluster, all); err != nil {
 		return err
 	}
 	env, err := adminEnv(c.Dir, all)
@@ -68,7 +68,8 @@ func (c packCerts) Run() error {
 		if err = errors.Join(err, wholeErr, updateErr); err != nil {
 			return fmt.Errorf("%w: %w", errCerts, err)
 		}
-		outputs[m.Name+".tar"], outputs[m.Name+".update.tar"] = whole, update
+		outputs[m.Name+".tar"] = whole
+		outputs[m.Name+".update.tar"] = update
 	}
 
 	for name, text := range outputs {
@@ -132,14 +133,15 @@ func createTokens(dir string) error {
 	} {
 		token := rand.Text()
 		list.text = fmt.Appendf(list.text, "%x %s %s\n", sha256.Sum256([]byte(token)), caller.role, caller.name)
-		files = append(files, newFile{filepath.Join(dir, caller.name+".token"), []byte(token + "\n"), 0o600, nil})
+		path := filepath.Join(dir, caller.name+".token")
+		files = append(files, newFile{path: path, text: []byte(token + "\n"), mode: 0o600})
 	}
 	return writeNew(append(files, list))
 }
 
-// checkReloaded loads each certificate's files. A running process keeps its old ones if the new are invalid, so a
-// slip would silently cancel a revocation.
-func checkReloaded(dir, cluster string, all []machines.Machine) error {
+// checkLoadable loads the files of each certificate as its process would. A running process keeps its old files if the
+// new ones are invalid, so a mistake in them would silently cancel a revocation.
+func checkLoadable(dir, cluster string, all []machines.Machine) error {
 	holders := []shard.Identity{{Cluster: cluster, Role: shard.RoleGateway, Name: "gateway"}}
 	for _, m := range all {
 		holders = append(holders, shard.Identity{Cluster: cluster, Role: shard.RoleNode, Name: m.Name})

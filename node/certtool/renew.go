@@ -49,7 +49,7 @@ func (c renewCerts) Run() error {
 		if err != nil {
 			return err
 		}
-		ca = certs.Pair{Cert: append(next.Cert, ca.Cert...), Key: next.Key}
+		ca = certs.Pair{Cert: append(next.Cert, ca.Cert...), Key: next.Key} // the newest CA comes first
 	case c.DropOld:
 		ca.Cert, err = withoutOldCAs(ca.Cert, found)
 		if err != nil {
@@ -57,6 +57,7 @@ func (c renewCerts) Run() error {
 		}
 	}
 
+	// Write the CA, and then give each directory the CAs to trust and, in an ordinary run, a new certificate.
 	if err = replaceFile(filepath.Join(caDir, certs.KeyName), ca.Key); err != nil {
 		return err
 	}
@@ -116,7 +117,7 @@ func nextCA(found []issuedCert, caDir string) (certs.Pair, error) {
 
 // renewOne replaces a certificate and its key, keeping the subject.
 func renewOne(c renewCerts, f issuedCert, ca certs.Pair) (err error) {
-	want := certs.Wanted{Hosts: hostsOf(f.leaf), Life: time.Duration(c.Days) * 24 * time.Hour}
+	want := certs.Wanted{Hosts: hostsOf(f.leaf), Life: time.Duration(c.Days) * day}
 	for _, host := range c.Hosts {
 		if filepath.Base(f.dir) == restDirName && !slices.Contains(want.Hosts, host) {
 			want.Hosts = append(want.Hosts, host)

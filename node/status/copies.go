@@ -42,19 +42,25 @@ func Copies(handles *bus.Replicas, storage *bus.Storage) []shard.KnownCopy {
 	return copies
 }
 
+// needsMeasuring reports whether to measure a copy or a store: either it has no result yet, or its last attempt failed
+// long enough ago. failedAt is zero if that attempt succeeded.
+func needsMeasuring(hasResult bool, failedAt time.Time) bool {
+	return !hasResult || (!failedAt.IsZero() && time.Since(failedAt) >= measureAgainAfter)
+}
+
 // RunMeasuring finds out what "node accept-loss" would keep of the corrupt copies that Copies asks about. Such a copy
 // takes no writes, so once is enough. After a failure, it is unknown until a later attempt succeeds.
 func RunMeasuring(node *bus.Node, handles *bus.Replicas, wiring *MeasuringWiring) {
-	failedAt := map[uint32]time.Time{}
+	failedAt := map[uint32]time.Time{} // by column family, since a shard's next copy is a new one
 
 	for s := range wiring.Measure {
 		id := store.FamilyID(wiring.DB, s)
 		_, measured := (*wiring.Measured.Load())[id]
-		if at, failed := failedAt[id]; measured && (!failed || time.Since(at) < measureAgainAfter) {
+		if !needsMeasuring(measured, failedAt[id]) {
 			continue
 		}
 
-		// If RocksDB rejects writes, its files still have all but the latest.
+		// Get the copy's writes into table files. If RocksDB rejects them, the files still have all but the latest.
 		bus.PrioritizeShard(wiring.Priority, s)
 		for began := time.Now(); time.Since(began) < measureAgainAfter; time.Sleep(bus.DiskRetryInterval) {
 			if info, _ := bus.InspectReplica(handles, s); info.Unwritten == 0 {
@@ -63,6 +69,7 @@ func RunMeasuring(node *bus.Node, handles *bus.Replicas, wiring *MeasuringWiring
 		}
 		_ = store.FlushShard(wiring.DB, s)
 
+		// Count what is readable in an extract of those files.
 		var extract store.DB
 		var left store.Leftover
 		dir, err := store.Extract(wiring.DB, s, nil)
@@ -73,7 +80,9 @@ func RunMeasuring(node *bus.Node, handles *bus.Replicas, wiring *MeasuringWiring
 			left, _, _ = store.ReadLeftover(extract, s, false) // the result is usable without the metadata
 			store.Close(extract)
 		}
-		_ = os.RemoveAll(dir) // the next start tries again
+		_ = os.RemoveAll(dir) // after a failure, the next start removes it
+
+		// An interrupted "node accept-loss" has saved what it keeps, and may have emptied the replica since.
 		if mark := wiring.Marks[s]; mark.Accepting && mark.Copy == id {
 			left, err = store.LoadLeftover(store.LeftoverPath(node.Config.Data, s))
 		}

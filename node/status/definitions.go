@@ -21,8 +21,10 @@ const (
 )
 
 // nodeMetrics defines a node's metrics, except the histograms. docs/reference/metrics.md documents them. The
-// table never changes.
+// table never changes. A row has the name, the help text, the type, the names of the labels, and the function that
+// yields the samples.
 var nodeMetrics = [...]metric{
+	// The node as a whole.
 	{"tandem_node_lacks", "1 if a readiness check fails, by node and check.", gauge,
 		[]string{"node", "check"}, func(s *scrape) (all []sample) {
 			for _, c := range s.checks {
@@ -59,8 +61,10 @@ var nodeMetrics = [...]metric{
 				{float64(n.Count), []string{"count"}}, {float64(n.List), []string{"list"}},
 				{float64(n.Append), []string{"append"}}}
 		}},
+
+	// Replication.
 	{"tandem_shard_leader", "1 if the node leads the shard, 0 otherwise.", gauge, []string{"shard"},
-		withUnreachableShards(byShard(func(r *Replica) float64 { return oneIf(r.Role == "leader") }))},
+		withUnreachableShards(byShard(func(r *Replica) float64 { return oneIf(r.Role == bus.RoleLeader) }))},
 	{"tandem_shard_serving", "1 if the replica may serve its shard.", gauge, []string{"shard"},
 		withUnreachableShards(byShard(func(r *Replica) float64 { return oneIf(r.State.NotServingSince == 0) }))},
 	{"tandem_shard_in_sync", "1 if the shard's backup is in sync in the current view.", gauge, []string{"shard"},
@@ -93,6 +97,8 @@ var nodeMetrics = [...]metric{
 	{"tandem_one_replica_shard_seconds_total",
 		"Time without a backup in sync, added up over the shards that the node led. Sum it over nodes.",
 		counter, nil, whenServing(func(s *scrape) float64 { return s.oneReplica.LedShardSeconds })},
+
+	// The data of each replica, and its repair.
 	{"tandem_shard_lsn", "LSN of the last write that the local replica has stored.", gauge, []string{"shard"},
 		byShard(func(r *Replica) float64 { return float64(r.LSN) })},
 	{"tandem_event_log_bytes", "Size of the local replica's retained events in table files.", gauge,
@@ -136,6 +142,8 @@ var nodeMetrics = [...]metric{
 			}
 			return copies
 		})},
+
+	// Indexes and unique constraints.
 	{"tandem_index_enabled", "1 if the cluster has the index.", gauge, []string{"index"},
 		byIndex(func(name string, s *scrape) float64 { return oneIf(views.HasIndex(&s.views.State, name)) })},
 	{"tandem_index_ready_replicas", "Local replicas on which the index serves queries.", gauge, []string{"index"},
@@ -170,6 +178,8 @@ var nodeMetrics = [...]metric{
 			}
 			return all
 		}},
+
+	// Leases, views, queues and Raft.
 	{"tandem_leases_lost_total", "Shard leases that expired before they were renewed.", counter, nil,
 		func(s *scrape) []sample { return []sample{{value: float64(s.viewCounts.LeasesLost)}} }},
 	{"tandem_view_changes_total", "View changes of this node's shards, by reason.", counter,
@@ -192,6 +202,8 @@ var nodeMetrics = [...]metric{
 		}},
 	{"tandem_raft_term", "Current Raft term.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.views.Term) })},
+
+	// Connections.
 	{"tandem_connections", "Open connections to the node.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(len(s.conns.Open)) })},
 	{"tandem_connections_unread_total", "Connections closed because the client did not read its responses.", counter,
@@ -204,6 +216,8 @@ var nodeMetrics = [...]metric{
 		whenServing(func(s *scrape) float64 {
 			return float64(cap(s.wiring.Buffered)*bus.BufferUnit + cap(s.wiring.Pages)*bus.MaxPageBytes)
 		})},
+
+	// The CPU, the disk and the WAL.
 	{"tandem_commit_bytes_total", "Bytes written and synced to the WAL.", counter, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.disk.Bytes) })},
 	{"tandem_cpu_waits_total", "Waits of 20 ms or more for a CPU; at most one per second is counted.", counter, nil,
@@ -226,6 +240,8 @@ var nodeMetrics = [...]metric{
 		whenServing(func(s *scrape) float64 { return float64(s.store.WAL.Bytes) })},
 	{"tandem_log_segments", "Number of retained WAL segments.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return float64(s.store.WAL.Segments) })},
+
+	// RocksDB.
 	{"tandem_rocksdb_memory_bytes", "RocksDB memory, by use.", gauge, []string{"of"},
 		func(s *scrape) []sample {
 			return []sample{{float64(s.store.Memtables), []string{"memtables"}},
@@ -243,140 +259,4 @@ var nodeMetrics = [...]metric{
 		whenServing(func(s *scrape) float64 { return float64(s.store.Errors) })},
 	{"tandem_rocksdb_stopped", "1 while RocksDB stalls writes until it has compacted.", gauge, nil,
 		whenServing(func(s *scrape) float64 { return oneIf(s.store.Stopped) })},
-}
-
-// oneIf returns 1 for true and 0 for false.
-func oneIf(condition bool) float64 {
-	if condition {
-		return 1
-	}
-	return 0
-}
-
-// whenServing yields one sample once the node is serving, and no sample before that.
-func whenServing(value func(s *scrape) float64) func(s *scrape) []sample {
-	return func(s *scrape) []sample {
-		if !s.wiring.Started {
-			return nil
-		}
-		return []sample{{value: value(s)}}
-	}
-}
-
-// byShard yields a sample for each local replica.
-func byShard(value func(r *Replica) float64) func(s *scrape) []sample {
-	return func(s *scrape) (all []sample) {
-		for i := range s.replicas {
-			all = append(all, sample{value(&s.replicas[i]), []string{strconv.Itoa(s.replicas[i].Shard)}})
-		}
-		return all
-	}
-}
-
-// byLedShard yields a sample for each shard that the node leads.
-func byLedShard(value func(r *Replica) float64) func(s *scrape) []sample {
-	return func(s *scrape) (all []sample) {
-		for i := range s.replicas {
-			if s.replicas[i].Role == "leader" {
-				all = append(all, sample{value(&s.replicas[i]), []string{strconv.Itoa(s.replicas[i].Shard)}})
-			}
-		}
-		return all
-	}
-}
-
-// byIndex yields a sample for each of IndexNames, once the node is serving.
-func byIndex(value func(name string, s *scrape) float64) func(s *scrape) []sample {
-	return func(s *scrape) (all []sample) {
-		if !s.wiring.Started {
-			return nil
-		}
-
-		for _, name := range IndexNames(&s.views.State, s.replicas) {
-			all = append(all, sample{value(name, s), []string{name}})
-		}
-		return all
-	}
-}
-
-// constraints returns the unique constraints. It always includes email, so that the metrics exist in every cluster.
-func constraints(s *scrape) []shard.Constraint {
-	all := &s.views.State.Constraints
-	if s.wiring.Started && shard.ConstraintOn(all, shard.EmailField).State == 0 {
-		return append([]shard.Constraint{{Field: shard.EmailField}}, all.List...)
-	}
-
-	return all.List
-}
-
-// conflicts returns how many conflicts the node has found in the current check of a constraint.
-func conflicts(s *scrape, c shard.Constraint) (n uint64) {
-	for _, w := range *s.wiring.Walks.Load() {
-		if w.Field == c.Field && w.Since == c.Since {
-			n += w.Conflicts
-		}
-	}
-
-	return n
-}
-
-// byRepair yields a sample for each repair.
-func byRepair(value func(r Repair) float64) func(s *scrape) []sample {
-	return func(s *scrape) (all []sample) {
-		for _, r := range s.repairs {
-			all = append(all, sample{value(r), []string{strconv.Itoa(r.Shard), r.Backup}})
-		}
-		return all
-	}
-}
-
-// byLevel yields a sample for each RocksDB level.
-func byLevel(value func(level int, s *scrape) float64) func(s *scrape) []sample {
-	return func(s *scrape) (all []sample) {
-		for level := range s.store.Levels {
-			all = append(all, sample{value(level, s), []string{strconv.Itoa(level)}})
-		}
-		return all
-	}
-}
-
-// queueLengths reads the lengths of the channels, without involving the loops that own them.
-func queueLengths(s *scrape) []sample {
-	replicas := 0
-	for _, loop := range s.wiring.Loops {
-		replicas += len(loop.In)
-	}
-
-	peers := 0
-	for i := range s.wiring.Links {
-		if link := s.wiring.Links[i].Load(); link != nil {
-			peers += len(link.Out)
-		}
-	}
-
-	return []sample{{float64(replicas), []string{"replicas"}}, {float64(len(s.wiring.Disk)), []string{"disk"}},
-		{float64(peers), []string{"peers"}}}
-}
-
-// withUnreachableShards extends a metric with a sample of 0 for each shard whose two nodes are both unreachable from
-// this one. Nodes that are down export nothing, so the shard's series would otherwise be absent, and an alert that
-// tests for 0 would not fire.
-func withUnreachableShards(read func(s *scrape) []sample) func(s *scrape) []sample {
-	return func(s *scrape) []sample {
-		all := read(s)
-		if !s.wiring.Started || bus.Drained(&s.wiring.Node) || !bus.KnowsHolders(&s.wiring.Node) {
-			return all
-		}
-
-		unreachable := func(node int) bool {
-			return node != s.wiring.Self && !bus.Connected(s.wiring.Links, node)
-		}
-		for number := range s.wiring.Layout.Shards {
-			if holders := bus.Holders(&s.wiring.Node, number); unreachable(holders[0]) && unreachable(holders[1]) {
-				all = append(all, sample{0, []string{strconv.Itoa(number)}})
-			}
-		}
-
-		return all
-	}
 }

@@ -35,22 +35,14 @@ func RunRepairProgress(node *bus.Node, handles *bus.Replicas, events chan<- []bu
 		replicas := Replicas(node, handles)
 		list := Repairs(node, replicas)
 		for _, r := range list {
-			line := repairEvent{bus.WatchHeader{At: time.Now(), Event: "repair"}, r}
+			line := repairEvent{WatchHeader: bus.WatchHeader{At: time.Now(), Event: "repair"}, Repair: r}
 			bus.Publish(events, bus.WatchEvent{Shard: r.Shard, Line: line})
 		}
 
 		current := sumByBackup(previous, list, host.Clock())
 		for backup, r := range current {
-			if r.Polls%pollsPerLogLine == 1 {
-				left := slog.Int("seconds left", int(r.SecondsLeft+1))
-				if r.Rate == 0 { // every repair is waiting for its turn
-					left = slog.String("seconds left", "unknown")
-				}
-				if r.Rate == 0 && r.Waits != "" {
-					left = slog.String("waits", r.Waits)
-				}
-				node.Log.Info("repairing a backup", "backup", backup, "shards", r.Shards, "remaining", r.Remaining,
-					"per second", int(r.Rate), left)
+			if r.Polls%pollsPerLogLine == 1 { // from the first poll on
+				logProgress(node.Log, backup, r)
 			}
 		}
 
@@ -63,6 +55,19 @@ func RunRepairProgress(node *bus.Node, handles *bus.Replicas, events chan<- []bu
 
 		previous = current
 	}
+}
+
+// logProgress logs how far the repairs of one backup node are, and when they will end or why they wait.
+func logProgress(log *slog.Logger, backup string, r backupRepair) {
+	left := slog.Int("seconds left", int(r.SecondsLeft+1))
+	if r.Rate == 0 { // every repair is waiting for its turn
+		left = slog.String("seconds left", "unknown")
+	}
+	if r.Rate == 0 && r.Waits != "" {
+		left = slog.String("waits", r.Waits)
+	}
+	log.Info("repairing a backup", "backup", backup, "shards", r.Shards, "remaining", r.Remaining,
+		"per second", int(r.Rate), left)
 }
 
 // sumByBackup groups repairs by backup node. It carries over Since and MaxRemaining from the previous poll.

@@ -3,15 +3,12 @@ package status
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/healing"
-	"tandem/shard/index"
 	"tandem/shard/replica"
-	"tandem/shard/space"
 	"tandem/shard/views"
 	"tandem/wire/textapi"
 )
@@ -56,7 +53,7 @@ type Replica struct {
 	Indexes     map[string]ReplicaIndex `json:"-"` // by name; a field index only if it has records
 	IndexFaults uint64                  `json:"-"` // how often an index was found to differ from the users
 
-	Unwritten  uint64                `json:"-"`
+	Unwritten  uint64                `json:"-"` // bytes of the writes that RocksDB has yet to get
 	Requests   textapi.RequestCounts `json:"-"`
 	ViewCounts bus.ViewCounts        `json:"-"`
 	State      replica.State         `json:"-"`
@@ -112,6 +109,7 @@ func Replicas(node *bus.Node, handles *bus.Replicas) []Replica {
 			entry.Progress = healing.ProgressOf(r, info.Users+info.Reserved, entry.Lag)
 		}
 
+		// Error is the first that applies of a disk error, a read error, a reason not to serve, the backup's error.
 		if entry.Error == "" && r.ReadError != "" {
 			entry.Error = "cannot read a user: " + r.ReadError
 		}
@@ -172,107 +170,6 @@ func AddCounts(a, b textapi.RequestCounts) textapi.RequestCounts {
 		List: a.List + b.List, Append: a.Append + b.Append}
 }
 
-// Repair is the progress of one shard's repair, as REPAIR reports it.
-type Repair struct {
-	Shard       int     `json:"shard"`
-	Backup      string  `json:"backup"`
-	Snapshot    bool    `json:"snapshot"` // a snapshot is sent; the counts below are then in proportion to its users
-	Done        uint64  `json:"done"`     // number of writes already repaired
-	Remaining   uint64  `json:"toGo"`     // number of writes still to be sent
-	Rate        float64 `json:"perSecond"`
-	SecondsLeft float64 `json:"secondsLeft"`
-	Waits       string  `json:"waits,omitempty"` // why the backup has postponed the snapshot
-	NoRoom      bool    `json:"noRoom"`          // it waits for disk space
-}
-
-// Repairs lists the repairs in progress for the shards that this node leads.
-func Repairs(node *bus.Node, replicas []Replica) []Repair {
-	list := []Repair{}
-	for _, entry := range replicas {
-		r := &entry.State
-		if r.View.Leader != node.Self || r.View.InSync || !r.Repair.Compared || r.Repair.Blocked {
-			continue
-		}
-
-		repair := Repair{Shard: entry.Shard, Backup: r.Peer, Snapshot: r.Repair.Snapshot, Waits: r.Repair.Postponed}
-		repair.NoRoom = strings.HasPrefix(repair.Waits, space.NoRoomToStage) // the backup's frame has no code for it
-		first, since := r.Repair.First, r.Repair.Since
-		stored := r.Stream.PeerStored
-		if r.Repair.SnapshotAt > 0 {
-			first, since = 1, r.Repair.SnapshotAt
-		}
-		if r.Repair.Snapshot || r.Repair.Owed {
-			share := float64(r.Repair.Users) / float64(entry.Users+entry.Reservations+1)
-			stored = uint64(float64(r.Leading.Sequenced) * min(1, share))
-		}
-
-		done := float64(stored+1) - float64(first)
-		took := float64(entry.now-since) / 1e9
-		repair.Remaining = r.Leading.Sequenced - min(r.Leading.Sequenced, stored)
-		repair.Done = uint64(max(0, done))
-		if done > 0 && took > 0 {
-			repair.Rate = done / took
-			repair.SecondsLeft = float64(repair.Remaining) / repair.Rate
-		}
-		list = append(list, repair)
-	}
-
-	return list
-}
-
-// ReplicaIndex is the state of one index of a replica.
-type ReplicaIndex struct {
-	Progress float64 // the fraction of the users that the index has
-	Ready    bool
-	Slot     shard.Index
-}
-
-// describeIndexes sets the fields of a replica's status that are about its indexes.
-func describeIndexes(entry *Replica, info *bus.ReplicaInfo, enabled index.Enabled) {
-	entry.IndexFaults = info.Indexes.Faults
-
-	// Report no progress while a replica is corrupt or being rebuilt in place. During such a rebuild its indexes count as
-	// complete, although they have only the users that have arrived so far.
-	r := &info.State
-	hasUsers := r.Damage.Reason == "" && r.Backing.Receiving != replica.InPlaceSnapshot && r.Log.Wiping == 0
-
-	entry.Indexes = map[string]ReplicaIndex{}
-	for i := range index.Slots {
-		built := ReplicaIndex{Slot: i}
-		if hasUsers {
-			built.Progress = float64(max(0, info.Indexes.Progress[i])) / index.Complete
-			built.Ready = index.Has(info.Indexes.Ready, i)
-		}
-		if name := index.NameOf(&info.Indexes.Fields, i); name != "" {
-			entry.Indexes[name] = built
-		}
-	}
-
-	for i := range index.Slots {
-		if name := index.NameOf(&enabled.Fields, i); index.Has(enabled.Set, i) && !entry.Indexes[name].Ready {
-			if entry.Building == nil {
-				entry.Building = map[string]float64{}
-			}
-			entry.Building[name] = entry.Indexes[name].Progress
-		}
-	}
-}
-
-// IndexNames returns email and group, and then the field indexes that the cluster or one of some replicas has.
-func IndexNames(state *views.State, replicas []Replica) []string {
-	fields := index.FieldNames(state.IndexedFields)
-	for _, r := range replicas {
-		for name := range r.Indexes {
-			if index.IsField(name) {
-				fields = append(fields, name)
-			}
-		}
-	}
-	slices.Sort(fields)
-
-	return slices.Concat(shard.IndexNames[:], slices.Compact(fields))
-}
-
 // Witnessing returns what this node stores as a witness, ordered by shard.
 func Witnessing(wiring *bus.Wiring) textapi.Witness {
 	node := &wiring.Node
@@ -283,7 +180,8 @@ func Witnessing(wiring *bus.Wiring) textapi.Witness {
 	}
 	for _, info := range bus.InspectReplicas(&wiring.Replicas) {
 		r := &info.State
-		if r.Keeping == nil || r.Known && !shard.IsWitness(r.View, node.Self) {
+		lostRole := r.Known && !shard.IsWitness(r.View, node.Self)
+		if r.Keeping == nil || lostRole {
 			continue
 		}
 

@@ -40,13 +40,14 @@ func AsideStores(node *bus.Node, storage *bus.Storage) (stores []textapi.Store) 
 	return stores
 }
 
+// unread describes a store that has not been read, so that all its copies have the given health.
 func unread(node *bus.Node, path string, health shard.CopyHealth) textapi.Store {
-	unread := textapi.Store{Path: path}
+	described := textapi.Store{Path: path}
 	for s := range node.Layout.Shards {
-		unread.Copies = append(unread.Copies, shard.KnownCopy{Shard: s, Health: health})
+		described.Copies = append(described.Copies, shard.KnownCopy{Shard: s, Health: health})
 	}
 
-	return unread
+	return described
 }
 
 // RunStoreMeasuring is like RunMeasuring, for the stores that AsideStores asks about. Another process opens them,
@@ -59,7 +60,7 @@ func RunStoreMeasuring(node *bus.Node, paths <-chan string, published *atomic.Po
 	for path := range paths {
 		results := maps.Clone(*published.Load())
 		_, measured := results[path]
-		if at, failed := failedAt[path]; measured && (!failed || time.Since(at) < measureAgainAfter) {
+		if !needsMeasuring(measured, failedAt[path]) {
 			continue
 		}
 

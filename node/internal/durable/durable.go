@@ -33,9 +33,9 @@ func SyncParents(dir string) error {
 		path = filepath.Dir(path)
 
 		err := SyncDir(path)
-		skip := errors.Is(err, fs.ErrPermission) || errors.Is(err, errors.ErrUnsupported) ||
-			errors.Is(err, unix.EROFS) || errors.Is(err, unix.EINVAL)
-		if err != nil && !skip {
+		unwritable := errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EROFS)
+		unsupported := errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINVAL)
+		if err != nil && !unwritable && !unsupported {
 			return err
 		}
 	}

@@ -22,12 +22,12 @@ var settings string
 
 // File is a file of a machine: a copy of source, a link to target, or else the result of its template.
 type File struct {
-	path     string
+	path     string // relative to the machine's root directory
 	source   string // in the directory of the certificates
-	target   string
+	target   string // of a symbolic link
 	owner    string // the only user who may read it, or "" for a public file
-	optional bool
-	initial  bool // the operator may change it on the machine, so updates leave it out
+	optional bool   // it is left out if source does not exist
+	initial  bool   // the operator may change it on the machine, so updates leave it out
 	text     []byte
 }
 
@@ -85,6 +85,7 @@ func layout(m Machine) []File {
 	return files
 }
 
+// certificate returns the files of a certificate's directory.
 func certificate(name string) (files []File) {
 	for _, base := range []string{certs.CAName, certs.KeyName, certs.CertName, certs.RevokedName} {
 		source := name + "/" + base
@@ -97,10 +98,12 @@ func certificate(name string) (files []File) {
 	return files
 }
 
+// secret returns a copy of a file that only owner may read.
 func secret(name, owner string) File {
 	return File{path: "etc/tandem/" + name, source: name, owner: owner}
 }
 
+// initial returns a generated file that only a new machine gets.
 func initial(path string) File { return File{path: path, initial: true} }
 
 // enabled returns the link that "systemctl enable" would create.

@@ -55,6 +55,7 @@ func Parse(text string) ([]Machine, error) {
 	return all, nil
 }
 
+// parseLine parses the words of a line, which must not repeat the name or the address of an earlier machine.
 func parseLine(words []string, earlier []Machine) (Machine, error) {
 	roles := []string{Gateway, Backup, Alerts, Join}
 	if len(words) < 2 || slices.Contains(roles, words[1]) {
@@ -74,7 +75,8 @@ func parseLine(words []string, earlier []Machine) (Machine, error) {
 			if number, err := strconv.ParseUint(port, 10, 16); err != nil || number == 0 {
 				return m, fmt.Errorf("expected a port from 1 to 65535, found %q", role)
 			}
-			role, m.Port = Gateway, port
+			role = Gateway
+			m.Port = port
 		}
 		if !slices.Contains(roles, role) {
 			return m, fmt.Errorf("expected roles among %s, found %q", strings.Join(roles, ", "), role)
