@@ -161,7 +161,7 @@ func TestAWriteThatWasNeverSentIsNotUncertain(t *testing.T) {
 		if mentions(got, "db-0 ("+members[0].Address+")") != nil && mentions(got, members[other].Address) != nil {
 			return fmt.Errorf("no replica is named: %s", got.Body)
 		}
-		return mentions(got, `"code":"unavailable"`, "cannot be reached")
+		return mentions(got, `"code":"unavailable"`, "connection refused")
 	})
 }
 
