@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"os"
 	"time"
+
+	"tandem/gateway/api"
 )
 
 // HalfCloseGrace is how long a request goes on although its client has closed its side of the connection. In HTTP/1, a
@@ -24,8 +26,12 @@ func AllowHalfClose(handler http.Handler) http.Handler {
 
 		delayed, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
 		defer cancel()
-		stop := context.AfterFunc(r.Context(), func() { time.AfterFunc(HalfCloseGrace, cancel) })
-		defer stop()
+
+		// A feed needs no guess. It writes twice a second, which soon fails if the client has really left.
+		if !api.IsFeedPath(r.URL.Path) {
+			stop := context.AfterFunc(r.Context(), func() { time.AfterFunc(HalfCloseGrace, cancel) })
+			defer stop()
+		}
 
 		handler.ServeHTTP(w, r.WithContext(delayed))
 	})

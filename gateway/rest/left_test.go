@@ -164,19 +164,44 @@ func TestAHalfClosedRequestGetsItsTimeAndBlamesNobody(t *testing.T) {
 	}
 }
 
-// askHalfClosed sends a request, closes the sending side as "nc -N" does, and returns the response's body.
-func askHalfClosed(r *rig, request string) string {
+func TestAHalfClosedFeedContinues(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+	conn := sendHalfClosed(r, "GET "+api.FeedPath+"?since=now&follow=true HTTP/1.0\r\n\r\n")
+
+	// Checkpoints come twice a second, so the fourth is long after the grace.
+	lines := bufio.NewScanner(conn)
+	for checkpoints := 0; checkpoints < 4; {
+		if !lines.Scan() {
+			t.Fatalf("the feed ended after %d checkpoints: %v", checkpoints, lines.Err())
+		}
+		checkpoints += strings.Count(lines.Text(), `"checkpoint"`)
+	}
+
+	conn.Close()
+	r.mustShow(`tandem_feed_ends_total{reason="client"} 1`)
+}
+
+// sendHalfClosed sends a request, and closes the sending side as "nc -N" does.
+func sendHalfClosed(r *rig, request string) net.Conn {
 	r.T.Helper()
 	conn, err := net.Dial("tcp", strings.TrimPrefix(r.URL, "http://"))
 	if err != nil {
 		r.T.Fatal(err)
 	}
-	defer conn.Close()
+	r.T.Cleanup(func() { conn.Close() })
 
 	_ = conn.SetDeadline(time.Now().Add(fake.MaxWait))
 	fmt.Fprint(conn, request)
 	_ = conn.(*net.TCPConn).CloseWrite()
-	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+
+	return conn
+}
+
+// askHalfClosed returns the body of the response to such a request.
+func askHalfClosed(r *rig, request string) string {
+	r.T.Helper()
+	response, err := http.ReadResponse(bufio.NewReader(sendHalfClosed(r, request)), nil)
 	if err != nil {
 		r.T.Fatal(err)
 	}

@@ -16,7 +16,7 @@ const (
 )
 
 // serveStatus handles GET /status, which returns the latest overview of the cluster.
-func serveStatus(service *Service, c *call) response {
+func serveStatus(service *Service, _ *call) response {
 	overviews := make(chan []byte, 1)
 	service.Monitor.Subscriptions <- admin.Subscription{Out: overviews}
 	defer func() { service.Monitor.Subscriptions <- admin.Subscription{Out: overviews, Cancel: true} }()
@@ -24,8 +24,6 @@ func serveStatus(service *Service, c *call) response {
 	select {
 	case overview := <-overviews:
 		return response{status: http.StatusOK, body: overview}
-	case <-c.req.Context().Done():
-		return *clientLeft
 	case <-time.After(overviewTimeout):
 		return problem(api.CodeUnavailable, "timed out waiting for the nodes to report their status")
 	}
