@@ -1,55 +1,101 @@
 package main
 
 import (
+	"bytes"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 )
 
-// childVariable is set in the process of a single test.
+// childVariable is set in the processes that run the tests.
 const childVariable = "TANDEM_TEST_CHILD"
 
-// TestMain runs each test in its own process. A node's loops end only with their process, and under the race detector
-// the nodes of all earlier tests together would saturate two cores.
+// TestMain runs each selected test in its own process, because a node's loops end only with their process.
+//
+// For the same reason, the nodes' data directories are removed only after that process has exited. A node that loses
+// its files takes that for a disk failure, and restarts by executing its binary again. Here, that would start the tests
+// over, with a new timeout, for ever.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	value := func(name string) string { return flag.Lookup("test." + name).Value.String() }
-	if os.Getenv(childVariable) != "" || value("run")+value("list")+value("bench")+value("fuzz") != "" ||
-		value("fuzzworker") == "true" {
+	if os.Getenv(childVariable) != "" || testFlag("list") != "" {
 		os.Exit(m.Run())
 	}
 
-	listed, err := exec.Command(os.Args[0], "-test.list=^(Test|Fuzz)").Output()
-	names := strings.Fields(string(listed))
-	if err != nil || len(names) == 0 {
-		fmt.Println("list the tests:", err)
+	var err error
+	if names := selectedTests(); len(names) > 1 && testFlag("bench")+testFlag("fuzz") == "" {
+		err = runApart(names)
+	} else {
+		err = runChild(os.Stdout)
+	}
+	if err != nil {
+		fmt.Println(err)
 		os.Exit(1)
 	}
+}
 
-	slots, failures := make(chan struct{}, 2), make(chan bool)
-	for _, name := range names {
+func testFlag(name string) string { return flag.Lookup("test." + name).Value.String() }
+
+// selectedTests returns the tests that -run may select. If it names subtests, that is all of them.
+func selectedTests() []string {
+	pattern := testFlag("run")
+	if pattern == "" || strings.Contains(pattern, "/") {
+		pattern = "."
+	}
+
+	listed, _ := exec.Command(os.Args[0], "-test.list="+pattern).Output() // the child reports an invalid pattern
+	return regexp.MustCompile(`(?m)^(Test|Fuzz)\w*$`).FindAllString(string(listed), -1)
+}
+
+// runApart runs each test in a child, two at a time. A child skips the other tests, so that -run still applies to it.
+func runApart(names []string) error {
+	slots, results := make(chan struct{}, 2), make(chan error)
+	for i, name := range names {
+		others := slices.Concat(names[:i], names[i+1:])
+		skip := "^(" + strings.Join(others, "|") + ")$"
+		if asked := testFlag("skip"); asked != "" {
+			skip += "|" + asked
+		}
+
 		go func() {
 			slots <- struct{}{}
-			child := exec.Command(os.Args[0], append(slices.Clone(os.Args[1:]), "-test.run=^"+name+"$")...)
-			child.Env = append(os.Environ(), childVariable+"=1")
-			output, err := child.CombinedOutput()
+			var output bytes.Buffer
+			err := runChild(&output, "-test.skip="+skip)
 			if err != nil || testing.Verbose() {
-				fmt.Printf("%s", output)
+				fmt.Print(output.String())
 			}
 			<-slots
-			failures <- err != nil
+
+			if err != nil {
+				err = fmt.Errorf("%s: %w", name, err)
+			}
+			results <- err
 		}()
 	}
 
-	code := 0
+	var failures []error
 	for range names {
-		if <-failures {
-			code = 1
-		}
+		failures = append(failures, <-results)
 	}
-	os.Exit(code)
+	return errors.Join(failures...)
+}
+
+// runChild runs this binary with more flags, and then removes the temporary files that it has left.
+func runChild(output io.Writer, flags ...string) error {
+	dir, err := os.MkdirTemp("", "tandem")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+
+	child := exec.Command(os.Args[0], slices.Concat(os.Args[1:], flags)...)
+	child.Env = append(os.Environ(), childVariable+"=1", "TMPDIR="+dir)
+	child.Stdout, child.Stderr = output, output
+	return child.Run()
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // eventually polls until a condition is true. Its timeout only keeps a failing test from hanging.
-func eventually(t *testing.T, what string, condition func() bool) {
+func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(3 * time.Minute); !condition(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {

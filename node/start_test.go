@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -36,11 +37,10 @@ func configsOf(t testing.TB) ([]config.Config, []net.Listener) {
 		listeners[i], names[i] = l, fmt.Sprintf("db-%d=%s", i, l.Addr())
 	}
 	for i, l := range listeners {
-		dir, err := os.MkdirTemp("", "tandem")
+		dir, err := os.MkdirTemp("", "tandem") // TestMain removes it, once the node is gone
 		if err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { os.RemoveAll(dir) })
 		configs[i] = config.Config{Name: fmt.Sprintf("db-%d", i), Listen: l.Addr().String(), Data: filepath.Join(dir, "data"),
 			Nodes: strings.Join(names, ","), Cluster: "test", Shards: 24, CacheMB: 8, BufferedMB: 64, BufferedPerConnMB: 8,
 			WalKeepMB: 64, WitnessMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 2 * time.Second, Grace: 2200 * time.Millisecond,
@@ -79,16 +79,17 @@ func startConfigured(t testing.TB, configs []config.Config, listeners []net.List
 		}
 		wirings[wiring.Self] = wiring
 	}
+
+	// During bootstrap, each shard briefly has a view without an in-sync backup, before its initial leader takes over
+	// again.
 	for _, wiring := range wirings {
-		for ready := false; !ready; time.Sleep(time.Millisecond) {
-			ready = true
-			// Wait for the views to settle. During bootstrap, each shard briefly has a view without an in-sync backup,
-			// before its initial leader takes over again.
-			for _, h := range status.Replicas(&wiring.Node, &wiring.Replicas) {
-				ready = ready && h.Error == "" && h.InSync && (h.Role == "leader") == (shard.InitialView(nodetest.Layout,
-					h.Shard).Leader == wiring.Self)
-			}
+		isUnsettled := func(r status.Replica) bool {
+			shouldLead := shard.InitialView(nodetest.Layout, r.Shard).Leader == wiring.Self
+			return r.Error != "" || !r.InSync || (r.Role == bus.RoleLeader) != shouldLead
 		}
+		eventually(t, "the views have settled", func() bool {
+			return !slices.ContainsFunc(status.Replicas(&wiring.Node, &wiring.Replicas), isUnsettled)
+		})
 	}
 	return wirings
 }
