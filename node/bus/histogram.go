@@ -34,6 +34,7 @@ type Histogram struct {
 // Observe adds a value. Values out of range, including 0, count in the first or last bucket.
 func Observe(h *Histogram, value float64) {
 	fraction, power := math.Frexp(max(value, math.SmallestNonzeroFloat64))
+	// value is fraction × 2^power, with a fraction from 0.5 to 1, so it lies in the power of two that begins at power-1.
 	bucket := sort.SearchFloat64s(fractions[:], fraction) + (power-1-minPower)*perPower
 
 	h.Counts[min(max(bucket, 0), numBuckets-1)]++

@@ -2,7 +2,6 @@ package bus
 
 import (
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 
@@ -13,7 +12,6 @@ import (
 	"tandem/shard/space"
 	"tandem/shard/views"
 	"tandem/wire/certs"
-	"tandem/wire/peer"
 )
 
 // Node describes this process, and what it knows of its cluster. Start-up fills it in. It has no channel, and nothing
@@ -76,23 +74,6 @@ func newCluster() Cluster {
 		Private:         published(&shard.Private{}),
 		FeaturesChanged: make(chan struct{}, 1),
 	}
-}
-
-// constantHandshake returns the part of the handshake that follows from the settings and the binary.
-func constantHandshake(node *Node) shard.Greeting {
-	c := &node.Config
-
-	hello := peer.FirstGreeting(shard.RoleNode, c.Cluster, c.Name, node.Members, node.Layout.Shards)
-	hello.Lease = int64(c.Lease)
-	hello.Grace = int64(c.Grace)
-	hello.Nonce = rand.Uint64()
-	hello.Build = proc.Build()
-	hello.Ring = shard.RingHash(hello.Names)
-	if config.Joins(*c) {
-		hello.Ring = shard.JoiningRing
-	}
-
-	return hello
 }
 
 // IsFounding reports whether a new cluster has yet to create the constraints that it starts with. Each raises the

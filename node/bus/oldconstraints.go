@@ -12,9 +12,12 @@ import (
 
 // ConstraintsFor returns the constraints to report on a connection with the given protocol version.
 //
-// A gateway with version 5 takes a name with options for an attribute that nobody has. Its writes still succeed,
-// because the user's leader names each missing reservation. Names that its frame has no room for share one entry:
-// a backup through that gateway splits them at the commas, and so records all.
+// A gateway with version 5 knows no options. It takes a name that has some for an attribute that no user has, and so
+// reserves nothing for it. Its writes still succeed, because the user's leader names each missing reservation.
+//
+// Its frame may also lack room for all constraints. Those that are being dropped are then left out. If that is not
+// enough, the first few share one entry, such as "attributes.a,attributes.b". A backup that is taken through that
+// gateway splits the entry at the commas, and so still records them all.
 //
 // Before version 8, a gateway's lookup would miss the elements of an array. It is therefore never told that such a
 // constraint is verified (rule R106).
@@ -32,7 +35,7 @@ func ConstraintsFor(all *shard.Constraints, version uint64) (list []wire.Constra
 		return list
 	}
 
-	// The email comes last, and so keeps its lookups.
+	// Pack the first constraints, because the email's comes last, and must keep its own entry for lookups to work.
 	packed := len(list) - wire.MaxConstraintsIn5 + 1
 	var names []string
 	for _, c := range list[:packed] {
@@ -42,8 +45,9 @@ func ConstraintsFor(all *shard.Constraints, version uint64) (list []wire.Constra
 	return slices.Replace(list, 0, packed, wire.Constraint{Field: strings.Join(names, ","), State: shard.Checking})
 }
 
-// RefuseOldLookup returns the error frame for a search that stands in for a lookup which the sender's protocol version
-// cannot make, or nil. Its caller would take an empty page to mean that nobody has the value.
+// RefuseOldLookup returns an error frame if a search would give a wrong answer to a lookup by a unique value, and nil
+// otherwise. An old gateway or client falls back to a search if it cannot use a constraint. The search then ignores the
+// constraint's options, and its caller would take an empty page to mean that nobody has the value.
 func RefuseOldLookup(all *shard.Constraints, version uint64, m *wire.Message) *wire.Message {
 	if m.Kind != wire.Search || version >= capability.UniqueElements {
 		return nil

@@ -16,6 +16,9 @@ const (
 	maxLinesPerSecond = 1000    // max lines sent to one subscriber each second
 )
 
+// AnyShard is the shard of an event that concerns the whole node, and of a subscriber who watches all shards.
+const AnyShard = -1
+
 // WatchHub holds the channels of the loop that distributes events.
 type WatchHub struct {
 	Published chan []WatchEvent
@@ -33,20 +36,21 @@ func newWatchHub() WatchHub {
 
 // WatchEvent is a line for WATCH, with the shard and user that subscribers filter on.
 type WatchEvent struct {
-	Shard int    // -1 if the event concerns no shard
+	Shard int    // or AnyShard
 	ID    string // id of the written user; "" if the event is not a write
 	Line  any
 }
 
 // Watcher is a watching connection: its filter, its queue and its counts of delivered and lost lines.
 type Watcher struct {
-	Shard     int // the shard to watch; -1 matches all shards
-	Writes    bool
-	ID        string // id of the user whose writes to watch; "" matches all users
-	Lines     chan any
-	delivered int  // number of lines queued this second
-	lost      int  // number of dropped lines that the subscriber has not been told about
-	Cancel    bool // set in a value sent to Hub.Joins, to remove the subscriber that has the same Lines channel
+	Shard  int    // the shard to watch, or AnyShard
+	Writes bool   // also watch writes
+	ID     string // id of the user whose writes to watch; "" matches all users
+	Lines  chan any
+	Cancel bool // set in a value sent to WatchHub.Joins, to remove the subscriber that has the same Lines channel
+
+	delivered int // number of lines queued this second
+	lost      int // number of dropped lines that the subscriber has not been told about
 }
 
 // WatchHeader holds the fields that all WATCH lines have.
@@ -81,12 +85,12 @@ func PublishWrites(to chan<- []WatchEvent, wanted Latest[bool], s int, fx *repli
 		return
 	}
 
-	now := time.Now()
+	header := WatchHeader{At: time.Now(), Event: "write"}
 	events := make([]WatchEvent, 0, len(fx.Entries))
 	for i := range fx.Entries {
 		if w := &fx.Entries[i]; !shard.IsReservation(w.ID) {
-			line := writeEvent{WatchHeader{now, "write"}, s, OpNames[w.Result], w.ID, w.Epoch, w.LSN}
-			events = append(events, WatchEvent{s, w.ID, line})
+			line := writeEvent{WatchHeader: header, Shard: s, Op: OpNames[w.Result], ID: w.ID, Epoch: w.Epoch, LSN: w.LSN}
+			events = append(events, WatchEvent{Shard: s, ID: w.ID, Line: line})
 		}
 	}
 
@@ -102,14 +106,16 @@ func RunWatch(hub *WatchHub) {
 	for {
 		select {
 		case sub := <-hub.Joins:
-			subscribers = append(subscribers, sub)
 			if sub.Cancel {
 				sameQueue := func(other Watcher) bool { return other.Lines == sub.Lines }
 				subscribers = slices.DeleteFunc(subscribers, sameQueue)
+			} else {
+				subscribers = append(subscribers, sub)
 			}
+
 			hub.WantsWrites.Store(new(slices.ContainsFunc(subscribers, func(w Watcher) bool { return w.Writes })))
 			if !sub.Cancel { // only now is every later write reported
-				Offer[any](sub.Lines, WatchHeader{time.Now(), "watching"})
+				Offer[any](sub.Lines, WatchHeader{At: time.Now(), Event: "watching"})
 			}
 
 		case events := <-hub.Published:
@@ -128,12 +134,15 @@ func RunWatch(hub *WatchHub) {
 // deliverEvents queues the events that match a subscriber, while there is room.
 func deliverEvents(sub Watcher, events []WatchEvent) Watcher {
 	for _, event := range events {
-		shardMatches := sub.Shard < 0 || event.Shard < 0 || sub.Shard == event.Shard
-		userMatches := event.ID == "" || sub.Writes && (sub.ID == "" || sub.ID == event.ID)
-		if !shardMatches || !userMatches {
+		shardMatches := sub.Shard == AnyShard || event.Shard == AnyShard || sub.Shard == event.Shard
+		isWrite := event.ID != ""
+		userMatches := sub.ID == "" || sub.ID == event.ID
+		wanted := !isWrite || (sub.Writes && userMatches)
+		if !shardMatches || !wanted {
 			continue
 		}
 
+		// After a loss, nothing is delivered until reportLost has told the subscriber, so that the gap shows in its place.
 		if sub.lost == 0 && sub.delivered < maxLinesPerSecond && Offer(sub.Lines, event.Line) {
 			sub.delivered++
 		} else {
@@ -148,7 +157,8 @@ func deliverEvents(sub Watcher, events []WatchEvent) Watcher {
 // lines it has lost.
 func reportLost(sub Watcher) Watcher {
 	sub.delivered = 0
-	if sub.lost > 0 && Offer[any](sub.Lines, lostEvent{WatchHeader{time.Now(), "lost"}, sub.lost}) {
+	report := lostEvent{WatchHeader: WatchHeader{At: time.Now(), Event: "lost"}, Lines: sub.lost}
+	if sub.lost > 0 && Offer[any](sub.Lines, report) {
 		sub.lost = 0
 	}
 
