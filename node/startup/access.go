@@ -36,11 +36,15 @@ func checkAccess(dir string) error {
 // isConfined reports whether path is, or would be, on a read-only mount of a writable file system, such as systemd's
 // sandbox makes. A failing disk is the reverse: the kernel stops writes to the file system, not to a mount.
 func isConfined(path string) bool {
+	// Find the mount of the path, or of its nearest parent that exists.
 	var stat unix.Statx_t
 	for unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_MNT_ID, &stat) != nil && path != filepath.Dir(path) {
 		path = filepath.Dir(path)
 	}
 
+	// A line starts with the mount's id. Its sixth field has the mount's options, and its last the file system's:
+	//
+	//	36 25 8:1 /srv /srv ro,relatime shared:1 - ext4 /dev/sda1 rw,errors=remount-ro
 	mounts, _ := os.ReadFile("/proc/self/mountinfo") // if in doubt, the node waits for the disk
 	for line := range strings.Lines(string(mounts)) {
 		fields := strings.Fields(line)

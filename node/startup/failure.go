@@ -1,7 +1,6 @@
 package startup
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -49,6 +48,7 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 		return fmt.Errorf("%w; cannot start a new store: %w", cause, err)
 	}
 
+	// Only a store that has handed all its replicas over is deleted. Any other may have the last copy of some write.
 	switch {
 	case errors.Is(cause, store.ErrEmptiedStore) && store.DeleteAside(aside) == nil:
 		node.Log.Info("the node is being added again; its drained store is deleted, and a new one begins")
@@ -85,25 +85,36 @@ func RetryAfterFailure(wiring *bus.Wiring, cause error, stop <-chan os.Signal) e
 
 	wiring.Log.Error("start-up failed on a disk error; retrying", "error", cause)
 	proc.NotifyStarted("waiting for the disk: " + cause.Error()) // or "systemctl start", and a boot, would wait too
-	for waiting := true; waiting; {
-		wiring.StartError.Store(new(cause.Error()))
-		select {
-		case sig := <-stop:
-			wiring.Log.Info("stopping while waiting for the disk", "signal", sig.String())
-			proc.Exit(wiring.Output, 0)
-			return cause
-		case <-time.After(diskRetryDelay):
-		}
-
-		// A restart closes the node's port for a moment, so avoid one that is bound to fail.
-		_, statErr := os.Stat(wiring.Config.Data)
-		full := store.CheckSpace(wiring.Config.Data, store.Opening)
-		waiting = statErr == nil && full != nil
-		cause = cmp.Or(full, cause)
+	if sig := awaitDisk(wiring, cause, stop); sig != nil {
+		wiring.Log.Info("stopping while waiting for the disk", "signal", sig.String())
+		proc.Exit(wiring.Output, 0)
+		return cause
 	}
 
 	_ = os.Setenv(errorVariable, *wiring.StartError.Load()) // on failure, the next attempt just reports less
 	return proc.StartAnew(wiring.Output)
+}
+
+// awaitDisk publishes the disk error cause, and waits until another start may succeed. If a signal arrives first, it
+// returns that.
+func awaitDisk(wiring *bus.Wiring, cause error, stop <-chan os.Signal) os.Signal {
+	for {
+		wiring.StartError.Store(new(cause.Error()))
+		select {
+		case sig := <-stop:
+			return sig
+		case <-time.After(diskRetryDelay):
+		}
+
+		// A restart closes the node's port for a moment, so avoid one that is bound to fail. Only a restart can create a
+		// missing directory.
+		_, statErr := os.Stat(wiring.Config.Data)
+		full := store.CheckSpace(wiring.Config.Data, store.Opening)
+		if statErr != nil || full == nil {
+			return nil
+		}
+		cause = full
+	}
 }
 
 // InheritedError returns the disk error after which RetryAfterFailure restarted this process, or "" if it did not. The

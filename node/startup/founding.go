@@ -14,23 +14,26 @@ import (
 // founding is what a new cluster starts with. Establishing it takes several Raft entries, and any node may restart
 // before the last, so each founder keeps it in its store.
 type founding struct {
-	Version uint64 `json:"version"` // the highest protocol version of the founding binary
-	Indexes string `json:"indexes"` // its --indexes
-	Zone    string `json:"zone,omitempty"`
+	Version uint64 `json:"version"`        // the highest protocol version of the founding binary
+	Indexes string `json:"indexes"`        // its --indexes
+	Zone    string `json:"zone,omitempty"` // its --zone
 }
 
-// saveFounding must precede the first Raft state, after which a start no longer counts as a founding. It saves nothing
-// if some founder runs a release without indexes, which shows in Bootstrap.Tagged.
+// saveFounding saves the settings with which this store founds the cluster. It must be called before the first Raft
+// state is saved, because a start that finds Raft state no longer counts as a founding. It saves nothing if some
+// founder runs a release without indexes, which shows in Bootstrap.Tagged.
 func saveFounding(wiring *bus.Wiring, decision views.Bootstrap) error {
 	if !decision.Tagged {
 		return nil
 	}
 
-	value, _ := json.Marshal(founding{wire.Most, wiring.Config.Indexes, wiring.Config.Zone}) // cannot fail
+	first := founding{Version: wire.Most, Indexes: wiring.Config.Indexes, Zone: wiring.Config.Zone}
+	value, _ := json.Marshal(first) // cannot fail
 	return store.PutLocal(wiring.DB, store.FoundingKey, value)
 }
 
-// resumeFounding passes on what saveFounding has saved, if anything. That has no effect once it is established.
+// resumeFounding gives the loops and the view service what saveFounding has saved, if anything. They ignore it once the
+// cluster state has those settings.
 func resumeFounding(wiring *bus.Wiring, service *views.Service) error {
 	value, err := store.GetLocal(wiring.DB, store.FoundingKey)
 	if value == nil {
@@ -42,12 +45,15 @@ func resumeFounding(wiring *bus.Wiring, service *views.Service) error {
 		return fmt.Errorf("%w: decoding the settings with which it founded the cluster: %w", store.ErrDataDir, err)
 	}
 
-	service.FirstVersion = first.Version
 	list, _ := index.ParseList(first.Indexes) // config.Check has accepted it
-	service.FirstIndexes = index.Names(list)
+
+	wiring.FirstVersion = first.Version
+	wiring.FirstIndexes = list.BuiltIn
 	wiring.FirstUnique = list.Unique
-	wiring.FirstVersion, wiring.FirstIndexes = service.FirstVersion, list.BuiltIn
-	service.FirstUnique = len(wiring.FirstUnique) > 0
+
+	service.FirstVersion = first.Version
+	service.FirstIndexes = index.Names(list)
+	service.FirstUnique = len(list.Unique) > 0
 	if first.Zone != "" && first.Zone == wiring.Config.Zone {
 		service.FirstSlots = wiring.Founders
 	}

@@ -31,6 +31,7 @@ type Replica struct {
 // data but no log position, which is what an interrupted snapshot leaves. It also discards an event log if retention is
 // off now, or was off for the latest writes, because that log would get a hole.
 func LoadReplicas(wiring *bus.Wiring, shards []int, log wal.Log) ([]Replica, wal.Log, error) {
+	db := wiring.DB
 	replicas := make([]Replica, wiring.Layout.Shards)
 	now := host.Clock()
 
@@ -40,50 +41,51 @@ func LoadReplicas(wiring *bus.Wiring, shards []int, log wal.Log) ([]Replica, wal
 			return nil, log, err
 		}
 
-		if r.Suffix.Named > 0 && r.Last == 0 { // the node is only the shard's witness
-			replicas[s] = Replica{Suffix: r.Suffix, Indexes: r.Indexes, Wiped: true}
-			if hasData {
-				replicas[s].Indexes = index.Built{}
-				log, err = wipeAroundSuffix(wiring.DB, log, s)
-				if err != nil {
-					return nil, log, err
-				}
-			}
-			continue
-		}
-		if hasData && r.Last == 0 {
-			wipe := store.WipePart(s, store.FamilyID(wiring.DB, s))
-			log, err = store.Commit(wiring.DB, log, wipe)
-			if err != nil {
-				return nil, log, err
-			}
-			replicas[s].Wiped = true
-			continue
-		}
-		if r.StaleEvents {
+		// A witness's cases come first, because a plain wipe would erase its suffix, which may be the only second copy of
+		// acknowledged writes.
+		onlyWitness := r.Suffix.Named > 0 && r.Last == 0
+		halfReceived := hasData && r.Last == 0
+		switch {
+		case onlyWitness && halfReceived:
+			r = Replica{Suffix: r.Suffix, Wiped: true}
+			log, err = wipeAroundSuffix(db, log, s)
+
+		case onlyWitness:
+			r = Replica{Suffix: r.Suffix, Indexes: r.Indexes, Wiped: true}
+
+		case halfReceived:
+			r = Replica{Wiped: true}
+			log, err = store.Commit(db, log, store.WipePart(s, store.FamilyID(db, s)))
+
+		case r.StaleEvents:
 			wiring.Log.Warn("deleting the event log of a shard, because event retention is off or was off for some writes",
 				"shard", s)
-			log, err = store.Commit(wiring.DB, log, store.DiscardEventsPart(s, store.FamilyID(wiring.DB, s)))
-			if err != nil {
-				return nil, log, err
-			}
+			log, err = store.Commit(db, log, store.DiscardEventsPart(s, store.FamilyID(db, s)))
+		}
+		if err != nil {
+			return nil, log, err
 		}
 		replicas[s] = r
 	}
+
 	return replicas, log, nil
 }
 
+// wipeAroundSuffix deletes all keys of shard s but those of its suffix. The WAL loop is not running yet, so it also
+// does the flushes that the parts ask for.
 func wipeAroundSuffix(db store.DB, log wal.Log, s int) (_ wal.Log, err error) {
 	for _, part := range store.WipeAroundSuffix(s, store.FamilyID(db, s)) {
-		if part.Change == store.FlushCopy && err == nil {
-			err = store.FlushShard(db, s)
+		if part.Change == store.FlushCopy {
+			if err = store.FlushShard(db, s); err != nil {
+				return log, err
+			}
 		}
-		if err == nil {
-			log, err = store.Commit(db, log, part)
+		if log, err = store.Commit(db, log, part); err != nil {
+			return log, err
 		}
 	}
 
-	return log, err
+	return log, nil
 }
 
 // readReplica reads the metadata of shard s. For a corrupt replica it returns no error, and hasData is false so that
@@ -95,42 +97,14 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 		return Replica{Corruption: mark.Reason}, false, nil
 	}
 
-	var malformed []error
 	scan := store.OpenScan(wiring.DB, s)
-	err = store.WalkScan(scan, []byte{0}, func(key, value []byte) bool {
-		name := string(key[:min(len(key), 2)])
-		hasData = hasData || (name != store.MetaApplied && name != store.MetaIndexes && name != store.SuffixKey)
-
-		switch known, ok := store.AddMeta(&r.Meta, key, value); {
-		case key[0] != store.MetaPrefix:
-			return false
-
-		case !ok:
-			malformed = append(malformed,
-				fmt.Errorf("%w: the stored user count of bucket %d in shard %d is malformed (%d bytes)",
-					store.ErrStore, key[2], s, len(value)))
-
-		case name == store.MetaWindow:
-			// Recent writes and their request ids, received with a snapshot; they may have expired.
-			entries, stamp, err := store.ReadWindow(value)
-			if err != nil {
-				malformed = append(malformed, err)
-			} else if bus.InRequestWindow(stamp, now) {
-				r.Window = append(r.Window, entries...)
-			}
-
-		case name == store.MetaIndexes:
-			r.Indexes = store.DecodeProgress(value)
-		case !known && name != store.MetaApplied:
-			malformed = append(malformed,
-				fmt.Errorf("%w: unknown or malformed metadata key %q in shard %d (value of %d bytes)", store.ErrStore, key, s, len(value)))
-		}
-		return true
-	})
+	meta, err := readMeta(scan, s, now)
+	r = meta.replica
+	hasData = meta.hasData
 	if err == nil {
 		r.Suffix, err = store.LoadSuffix(scan)
 	}
-	if err == nil && r.Suffix.Named > 0 && !hasData {
+	if err == nil && r.Suffix.Named > 0 && !hasData { // readMeta has stopped at the suffix, and data may follow it
 		above := store.NewWalk(scan, []byte{store.SuffixKey[0] + 1})
 		hasData = store.Advance(&above)
 		err = above.Err
@@ -146,7 +120,58 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 		wiring.Log.Error("the data of a shard is damaged", "shard", s, "error", err)
 		return Replica{Corruption: err.Error()}, false, nil
 	}
-	return r, hasData, errors.Join(err, errors.Join(malformed...))
+	return r, hasData, errors.Join(err, errors.Join(meta.malformed...))
+}
+
+// metadata is what the first keys of a shard show.
+type metadata struct {
+	replica Replica
+	// hasData means that some key was none of those that a shard without users may have: its position in the WAL, the
+	// progress of its indexes, and a suffix.
+	hasData   bool
+	malformed []error
+}
+
+// readMeta reads the keys of shard s up to and including the first one that is not metadata.
+func readMeta(scan store.Scan, s int, now int64) (m metadata, err error) {
+	r := &m.replica
+
+	w := store.NewWalk(scan, []byte{0})
+	for store.Advance(&w) {
+		name := string(w.Key[:min(len(w.Key), len(store.MetaBucket))]) // all names of metadata have that length
+		isBookkeeping := name == store.MetaApplied || name == store.MetaIndexes || name == store.SuffixKey
+		m.hasData = m.hasData || !isBookkeeping
+		if w.Key[0] != store.MetaPrefix {
+			break
+		}
+
+		switch known, ok := store.AddMeta(&r.Meta, w.Key, w.Value); {
+		case !ok:
+			bucket := w.Key[len(store.MetaBucket)]
+			m.malformed = append(m.malformed,
+				fmt.Errorf("%w: the stored user count of bucket %d in shard %d is malformed (%d bytes)",
+					store.ErrStore, bucket, s, len(w.Value)))
+
+		case name == store.MetaWindow:
+			// Recent writes and their request ids, received with a snapshot; they may have expired.
+			entries, stamp, err := store.ReadWindow(w.Value)
+			if err != nil {
+				m.malformed = append(m.malformed, err)
+			} else if bus.InRequestWindow(stamp, now) {
+				r.Window = append(r.Window, entries...)
+			}
+
+		case name == store.MetaIndexes:
+			r.Indexes = store.DecodeProgress(w.Value)
+
+		case !known && name != store.MetaApplied:
+			m.malformed = append(m.malformed,
+				fmt.Errorf("%w: unknown or malformed metadata key %q in shard %d (value of %d bytes)",
+					store.ErrStore, w.Key, s, len(w.Value)))
+		}
+	}
+
+	return m, w.Err
 }
 
 // hasEvents reports whether any replica has an event log. LoadReplicas reports the replicas that cannot be read.

@@ -24,7 +24,8 @@ func resolveRetention(wiring *bus.Wiring, joins bool) error {
 
 	fallback := saved
 	switch {
-	case remembered || wiring.Config.EventRetention != "":
+	case remembered || wiring.Config.EventRetention != "": // there is nothing to guess
+
 	case joins:
 		others := queryRetentions(wiring)
 		for logged := time.Now(); len(others) == 0; others = queryRetentions(wiring) { // until a node is serving
@@ -46,12 +47,21 @@ func resolveRetention(wiring *bus.Wiring, joins bool) error {
 
 	wiring.Config = config.WithRetention(wiring.Config, fallback)
 	wiring.Retention = config.Retention(wiring.Config)
-	if wiring.Retention == saved && (remembered || !joins) { // saving takes a flush
+
+	// Saving takes a flush, so skip it if the next start would arrive at the same value. A joining store must remember
+	// even "off", because its next start does not ask the other nodes.
+	if wiring.Retention == saved && (remembered || !joins) {
 		return nil
 	}
+	return saveRetention(wiring.DB, wiring.Retention)
+}
 
-	value := binary.BigEndian.AppendUint64(nil, uint64(wiring.Retention.For))
-	return store.PutLocal(wiring.DB, store.RetentionKey, binary.BigEndian.AppendUint64(value, wiring.Retention.MaxBytes))
+// saveRetention stores a retention as two big-endian numbers of 8 bytes: its time in ns, and its size limit in bytes.
+func saveRetention(db store.DB, r space.Retention) error {
+	value := binary.BigEndian.AppendUint64(nil, uint64(r.For))
+	value = binary.BigEndian.AppendUint64(value, r.MaxBytes)
+
+	return store.PutLocal(db, store.RetentionKey, value)
 }
 
 // loadRetention returns the retention that the store remembers, and whether there is one.

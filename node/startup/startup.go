@@ -83,6 +83,9 @@ func checkDataDir(o *opening) (err error) {
 	if err != nil {
 		return err
 	}
+	if err = prepareDataDir(dir, o.wiring.Log); err != nil {
+		return err
+	}
 	o.names, o.marks, err = readDataDir(dir, o.wiring.Log)
 	if err != nil {
 		return err

@@ -140,7 +140,7 @@ func TestDataDirectoryIsADanglingLink(t *testing.T) {
 	if err := os.Symlink("/nowhere", link); err != nil {
 		t.Fatal(err)
 	}
-	_, _, err := readDataDir(link, nil)
+	err := prepareDataDir(link, nil)
 	if err == nil || !strings.Contains(err.Error(), link+" is a symbolic link to /nowhere") {
 		t.Errorf("got %v, want an error that names the link and its target", err)
 	}
@@ -151,7 +151,7 @@ func TestANewDataDirectoryIsClosedAndAnOpenOneReported(t *testing.T) {
 	for _, mode := range []os.FileMode{0o700, 0o750, 0o755} {
 		_ = os.Chmod(dir, mode) // the first time, there is no directory yet
 		var log strings.Builder
-		if _, _, err := readDataDir(dir, slog.New(slog.NewTextHandler(&log, nil))); err != nil {
+		if err := prepareDataDir(dir, slog.New(slog.NewTextHandler(&log, nil))); err != nil {
 			t.Fatal(err)
 		}
 

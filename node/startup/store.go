@@ -1,77 +1,14 @@
 package startup
 
 import (
-	"encoding/binary"
 	"fmt"
-	"log/slog"
-	"os"
-	"slices"
 	"strings"
-	"time"
 
 	"tandem/node/bus"
 	"tandem/node/config"
 	"tandem/node/store"
 	"tandem/shard"
-	"tandem/shard/lease"
 )
-
-// readDataDir creates the data directory if necessary. It returns the directory's file names, and its corruption marks,
-// which record the shards that are known to be corrupt.
-func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]shard.Mark, err error) {
-	if err = os.MkdirAll(dir, 0o700); err != nil {
-		if target, linkErr := os.Readlink(dir); linkErr == nil { // for a bad symbolic link, err says only "file exists"
-			err = fmt.Errorf("--data %s is a symbolic link to %s, which is not a directory: %w", dir, target, err)
-		}
-		return nil, nil, err
-	}
-	// Access for the group is no mistake: Kubernetes grants it on its volumes.
-	if info, err := os.Stat(dir); err == nil && info.Mode()&0o007 != 0 {
-		log.Warn("the data directory is open to other local users; close it with chmod o-rwx", "dir", dir,
-			"mode", info.Mode().String())
-	}
-	if err = store.InUse(dir); err != nil {
-		return nil, nil, err
-	}
-	if err := store.RemoveExtracts(dir); err != nil {
-		log.Warn("cannot remove temporary files", "error", err)
-	}
-	if freed, err := store.YieldWAL(dir); err != nil {
-		log.Warn("the disk is short of room, but no WAL could be removed", "error", err)
-	} else if freed > 0 {
-		log.Warn("the disk is short of room; removed WAL segments that were kept for repairs", "bytes", freed)
-	}
-	if err = store.CheckSpace(dir, store.Opening); err != nil {
-		return nil, nil, err
-	}
-
-	names, err = store.ListDir(dir)
-	if err != nil {
-		return nil, nil, err
-	}
-	marks, err = store.ReadMarks(dir)
-	if err != nil {
-		return nil, nil, err
-	}
-
-	if store.RepairCurrent(dir, names) {
-		log.Warn("RocksDB's file CURRENT was damaged or missing; rewrote it to point to the only manifest")
-	}
-
-	// Check the format now, so that a store of another format is rejected instead of being set aside as corrupt.
-	_, err = store.CheckFormat(dir)
-	return names, marks, err
-}
-
-// checkUsable returns store.ErrUnreadable if an earlier process has recorded that the store is unusable.
-func checkUsable(dir string, names []string) error {
-	if slices.Contains(names, store.UnfinishedAside) {
-		return fmt.Errorf("%w: setting the store aside was interrupted: the last run began to move it to a set-aside "+
-			"directory", store.ErrUnreadable)
-	}
-
-	return store.CheckUsable(dir)
-}
 
 // openMode is how RocksDB was opened.
 type openMode struct {
@@ -135,18 +72,6 @@ func claimStore(wiring *bus.Wiring) error {
 	return err
 }
 
-// recordStart waits for the previous process's leases to expire. It then increments and saves the store's start number,
-// which identifies this run of the process.
-func recordStart(wiring *bus.Wiring) error {
-	err := awaitPreviousGrace(&wiring.Node, wiring.DB)
-	if err != nil {
-		return err
-	}
-
-	wiring.Start, wiring.FormerStarts, err = store.RecordStart(wiring.DB, wiring.Handshake.Nonce)
-	return err
-}
-
 // asUnusable wraps an error in store.ErrUnreadable if the error means corruption. It is used for keys that only this
 // store has, such as its identity. Those cannot be restored from another node, so the whole store is unusable. Their
 // writes also fail once a compaction has found corruption in a shard, which must cost only that shard.
@@ -189,30 +114,4 @@ func reconcileMarks(wiring *bus.Wiring, names []string, marks map[int]shard.Mark
 		return store.SetCompactions(wiring.DB, compactions)
 	}
 	return nil
-}
-
-// awaitPreviousGrace waits for the leases that the previous process granted to expire, if it ran with a longer --grace.
-// It then saves the current --grace.
-func awaitPreviousGrace(node *bus.Node, db store.DB) error {
-	value, err := store.GetLocal(db, store.GraceKey)
-	if err != nil {
-		return err
-	}
-
-	var previous int64
-	if len(value) == 8 {
-		previous = int64(binary.BigEndian.Uint64(value))
-	}
-
-	grace := int64(node.Config.Grace)
-	if wait := time.Duration(lease.WaitOut(previous, grace)); wait > 0 {
-		node.Log.Warn("waiting for leases granted under a longer --grace to expire", "wait", wait,
-			"grace", node.Config.Grace)
-		time.Sleep(wait)
-	}
-
-	if previous == grace {
-		return nil
-	}
-	return store.PutLocal(db, store.GraceKey, binary.BigEndian.AppendUint64(nil, uint64(grace)))
 }

@@ -2,11 +2,9 @@ package startup
 
 import (
 	"cmp"
-	"math"
 
 	"tandem/internal/host"
 	"tandem/node/bus"
-	"tandem/node/disk"
 	"tandem/node/store"
 	"tandem/node/wal"
 	"tandem/node/wal/format"
@@ -89,48 +87,12 @@ func beginWAL(wiring *bus.Wiring, found walContents, shards []int) (wal.Log, []b
 	return log, segments, nil
 }
 
-// withFilled adds the segments that start-up's own writes have filled between two states of the WAL.
+// withFilled adds the segments that start-up's own writes have filled between two states of the WAL. Their last
+// batches are unknown, so each gets the latest, which can only delay its pruning.
 func withFilled(segments []bus.Segment, before, after wal.State) []bus.Segment {
 	for n := before.Segment + 1; n < after.Segment; n++ {
 		segments = append(segments, bus.Segment{Number: n, Last: after.Sequence, Bytes: space.MinSegmentBytes})
 	}
 
 	return segments
-}
-
-// walSummary is what the loops need to know about the WAL's entries.
-type walSummary struct {
-	now         int64               // when the WAL was read, in ns on the node's clock
-	recent      [][]shard.Entry     // by shard: entries in the request-id window, oldest first
-	firstRecent uint64              // sequence number of the first batch with such an entry
-	points      [][]disk.IndexPoint // by shard: where its entries are in the WAL
-	unreadable  []error             // one for each batch that could not be decoded
-}
-
-func newWALSummary(shards int, now int64) walSummary {
-	return walSummary{now: now, recent: make([][]shard.Entry, shards), firstRecent: math.MaxUint64,
-		points: make([][]disk.IndexPoint, shards)}
-}
-
-// summarizeBatch adds one batch to the summary.
-func summarizeBatch(summary walSummary, batch []byte) walSummary {
-	parts, err := store.ReadBatch(batch, nil)
-	if err != nil { // not fatal: corruption is detected elsewhere, and a repair can use a snapshot instead
-		summary.unreadable = append(summary.unreadable, err)
-	}
-
-	for _, p := range parts {
-		if p.Shard >= len(summary.recent) || len(p.Entries) == 0 {
-			continue
-		}
-
-		if bus.InRequestWindow(p.Stamp, summary.now) {
-			summary.recent[p.Shard] = append(summary.recent[p.Shard], p.Entries...)
-			summary.firstRecent = min(summary.firstRecent, p.Sequence)
-		}
-
-		last := []bus.StoredPosition{{Shard: p.Shard, LSN: p.Entries[len(p.Entries)-1].LSN}}
-		summary.points = disk.AddIndexPoints(summary.points, bus.IndexUpdate{Sequence: p.Sequence, Positions: last})
-	}
-	return summary
 }

@@ -1,0 +1,47 @@
+package startup
+
+import (
+	"math"
+
+	"tandem/node/bus"
+	"tandem/node/disk"
+	"tandem/node/store"
+	"tandem/shard"
+)
+
+// walSummary is what the loops need to know about the WAL's entries.
+type walSummary struct {
+	now         int64               // when the WAL was read, in ns on the node's clock
+	recent      [][]shard.Entry     // by shard: entries in the request-id window, oldest first
+	firstRecent uint64              // sequence number of the first batch with such an entry, or math.MaxUint64
+	points      [][]disk.IndexPoint // by shard: where its entries are in the WAL
+	unreadable  []error             // one for each batch that could not be decoded
+}
+
+func newWALSummary(shards int, now int64) walSummary {
+	return walSummary{now: now, recent: make([][]shard.Entry, shards), firstRecent: math.MaxUint64,
+		points: make([][]disk.IndexPoint, shards)}
+}
+
+// summarizeBatch adds one batch to the summary.
+func summarizeBatch(summary walSummary, batch []byte) walSummary {
+	parts, err := store.ReadBatch(batch, nil)
+	if err != nil { // not fatal: corruption is detected elsewhere, and a repair can use a snapshot instead
+		summary.unreadable = append(summary.unreadable, err)
+	}
+
+	for _, p := range parts {
+		if p.Shard >= len(summary.recent) || len(p.Entries) == 0 {
+			continue
+		}
+
+		if bus.InRequestWindow(p.Stamp, summary.now) {
+			summary.recent[p.Shard] = append(summary.recent[p.Shard], p.Entries...)
+			summary.firstRecent = min(summary.firstRecent, p.Sequence)
+		}
+
+		last := []bus.StoredPosition{{Shard: p.Shard, LSN: p.Entries[len(p.Entries)-1].LSN}}
+		summary.points = disk.AddIndexPoints(summary.points, bus.IndexUpdate{Sequence: p.Sequence, Positions: last})
+	}
+	return summary
+}
