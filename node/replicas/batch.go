@@ -88,7 +88,7 @@ func addStoredEvents(l *loop, positions []bus.StoredPosition) {
 		e := &l.storedBuffer[i]
 		l.batch = append(l.batch, e)
 
-		if w := position.Suffix; w.Number > 0 {
+		if w := position.Suffix; w.Number > 0 { // a witness's write
 			*e = replica.Event{Kind: replica.SuffixStored, Shard: position.Shard, Serial: w.Number, LSN: w.End,
 				Epoch: w.Marker}
 			continue

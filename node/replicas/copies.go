@@ -19,7 +19,8 @@ func recordReplication(node *bus.Node, r *Replica, e *replica.Event) {
 	r.viewCounts.SingleCopyWrites += singleCopyWrites(r)
 	r.viewLSN = state.Log.Submitted
 
-	if state.Known && state.View.InSync == e.Learnt.View.InSync && state.View.Witness == e.Learnt.View.Witness {
+	unchanged := state.View.InSync == e.Learnt.View.InSync && state.View.Witness == e.Learnt.View.Witness
+	if state.Known && unchanged {
 		return
 	}
 

@@ -24,6 +24,6 @@
 //
 // A witness stores a suffix of a shard's log: the writes that an absent backup lacks. Work that is too slow for a
 // replica loop runs beside it. [SendSuffix] reads a suffix that no longer changes, from a scan of its own, for a backup
-// that takes over or a leader that repairs it. [RunSuffixLimits] limits the size and age of the node's suffixes, and
-// [RunSuffixCleanup] deletes unused ones.
+// that takes over. [ShareSuffix] reads a growing one, for a leader that repairs its backup. [RunSuffixLimits] limits
+// the size and age of the node's suffixes, and [RunSuffixCleanup] deletes unused ones.
 package replicas

@@ -8,6 +8,7 @@ import (
 	"tandem/shard/replica"
 )
 
+// doubtInterval is the time between two inspections of the replicas.
 const doubtInterval = 100 * time.Millisecond
 
 // RunDoubts keeps the saved list of doubtful replicas current until it is empty, so that the next start does not wait

@@ -24,93 +24,124 @@ type readDone struct {
 	took int64 // duration of the read, in ns
 }
 
+// reads is the state of the disk reads that RunFetches has admitted.
+type reads struct {
+	queue     []bus.Fetch // those that have not started, oldest first
+	startedAt []int64     // by slot: when its read started, or 0 if the slot is free
+	done      chan readDone
+	pool      diskhealth.ReadPool
+}
+
 // RunFetches reads the users that are not in memory from disk, so that the replica loops never block on a file (rule
 // R26). It runs up to maxConcurrentReads reads and queues the rest. A request that is unlikely to start by its deadline
 // is rejected immediately as busy. If a read takes too long, RunFetches notifies the lease loop, so that a neighbour
 // with a working disk can take over.
 func RunFetches(node *bus.Node, loops *bus.Replicas, fetches <-chan []bus.Fetch, readHealth chan diskhealth.State) {
-	var queue []bus.Fetch
-	startedAt := make([]int64, maxConcurrentReads) // start time of the read in each slot; 0 if the slot is free
-	done := make(chan readDone, maxConcurrentReads)
-	pool := diskhealth.ReadPool{Places: maxConcurrentReads}
+	r := &reads{
+		startedAt: make([]int64, maxConcurrentReads),
+		done:      make(chan readDone, maxConcurrentReads),
+		pool:      diskhealth.ReadPool{Places: maxConcurrentReads},
+	}
+
 	health := diskhealth.Tracker{SlowAfter: int64(node.Config.SlowDisk)}
-	var look <-chan time.Time // nil while the disk is idle and healthy
+	var nextCheck <-chan time.Time // nil while the disk is idle and healthy
 
 	var overlap shard.Overlap
-	period, procs := time.Tick(shard.OverlapEvery), runtime.GOMAXPROCS(0)
+	periods := time.Tick(shard.OverlapEvery)
+	usualProcs := runtime.GOMAXPROCS(0)
 
 	for {
 		select {
 		case batch := <-fetches:
-			now := host.Clock()
-			for _, fetch := range batch {
-				if diskhealth.AdmitRead(pool, fetch.Deadline, now) {
-					queue = append(queue, fetch)
-					pool.Waiting++
-				} else {
-					rejectFetch(fetch.Event)
-				}
-			}
+			admitReads(r, batch, host.Clock())
 
-		case read := <-done:
-			startedAt[read.slot] = 0
-			pool = diskhealth.NoteRead(pool, read.took)
+		case read := <-r.done:
+			r.startedAt[read.slot] = 0
+			r.pool = diskhealth.NoteRead(r.pool, read.took)
 			overlap = shard.NoteWait(overlap, read.took)
 
-		case <-period:
-			overlap = fitScheduler(overlap, procs)
+		case <-periods:
+			overlap = fitScheduler(overlap, usualProcs)
 
-		case <-look:
-			look = nil
+		case <-nextCheck:
+			nextCheck = nil
 
 			previous := health.State
-			health = diskhealth.Judge(health, pool.Oldest, host.Clock())
+			health = diskhealth.Judge(health, r.pool.Oldest, host.Clock())
 			if health.State != previous {
 				publishReadHealth(node, readHealth, health.State)
 			}
-
-			now := host.Clock()
-			queue = slices.DeleteFunc(queue, func(fetch bus.Fetch) bool {
-				expired := now > fetch.Deadline
-				if expired {
-					rejectFetch(fetch.Event)
-				}
-				return expired
-			})
+			rejectExpired(r, host.Clock())
 		}
 
-		for len(queue) > 0 {
-			slot := slices.Index(startedAt, 0)
-			if slot < 0 {
-				break
-			}
+		startReads(node, loops, r)
 
-			if now := host.Clock(); now > queue[0].Deadline {
-				rejectFetch(queue[0].Event)
-			} else {
-				startedAt[slot] = now
-				go fetchUser(node, loops, queue[0], slot, done)
-			}
-			queue[0] = bus.Fetch{}
-			queue = queue[1:]
-		}
-
-		pool.Waiting = len(queue)
-		pool.Busy, pool.Oldest = readsInFlight(startedAt)
-		if look == nil && (pool.Busy > 0 || health.State != diskhealth.Healthy) {
-			look = time.After(diskhealth.LookEvery)
+		r.pool.Waiting = len(r.queue)
+		r.pool.Busy, r.pool.Oldest = readsInFlight(r.startedAt)
+		if nextCheck == nil && (r.pool.Busy > 0 || health.State != diskhealth.Healthy) {
+			nextCheck = time.After(diskhealth.LookEvery)
 		}
 	}
 }
 
-// fitScheduler raises GOMAXPROCS above its usual value while reads wait for the disk. Each call into RocksDB keeps its
-// slot for several ms (see store.Writer), so the waits could not overlap otherwise, and would delay all other work. At
-// other times the extra slots would cost a fifth of the throughput.
+// admitReads queues the reads that are likely to start by their deadlines, and rejects the others.
+func admitReads(r *reads, batch []bus.Fetch, now int64) {
+	for _, fetch := range batch {
+		if diskhealth.AdmitRead(r.pool, fetch.Deadline, now) {
+			r.queue = append(r.queue, fetch)
+			r.pool.Waiting++
+		} else {
+			rejectFetch(fetch.Event)
+		}
+	}
+}
+
+// rejectExpired rejects the queued reads whose deadlines have passed. On a disk that hangs, no slot becomes free, so
+// startReads would never get to them.
+func rejectExpired(r *reads, now int64) {
+	kept := r.queue[:0]
+	for _, fetch := range r.queue {
+		if now > fetch.Deadline {
+			rejectFetch(fetch.Event)
+		} else {
+			kept = append(kept, fetch)
+		}
+	}
+
+	clear(r.queue[len(kept):])
+	r.queue = kept
+}
+
+// startReads starts the queued reads, oldest first, while there are free slots.
+func startReads(node *bus.Node, loops *bus.Replicas, r *reads) {
+	for len(r.queue) > 0 {
+		slot := slices.Index(r.startedAt, 0)
+		if slot < 0 {
+			return
+		}
+
+		fetch := r.queue[0]
+		r.queue[0] = bus.Fetch{} // so that the queue's array does not keep the request alive
+		r.queue = r.queue[1:]
+
+		if now := host.Clock(); now > fetch.Deadline {
+			rejectFetch(fetch.Event)
+		} else {
+			r.startedAt[slot] = now
+			go fetchUser(node, loops, fetch, slot, r.done)
+		}
+	}
+}
+
+// fitScheduler raises GOMAXPROCS above its usual value while reads wait for the disk. A call into RocksDB keeps one of
+// the scheduler's processors for several ms (see store.Writer), so the waits could not overlap otherwise, and would
+// delay all other work. At other times the extra processors would cost a fifth of the throughput.
 func fitScheduler(o shard.Overlap, procs int) shard.Overlap {
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
 
-	o, waiting := shard.JudgeOverlap(o, uint64(usage.Inblock)*512, host.Clock())
+	const blockBytes = 512 // the unit of Inblock
+	o, waiting := shard.JudgeOverlap(o, uint64(usage.Inblock)*blockBytes, host.Clock())
 	if waiting {
 		procs += maxConcurrentReads
 	}
@@ -168,8 +199,9 @@ func fetchUser(node *bus.Node, loops *bus.Replicas, fetch bus.Fetch, slot int, d
 	e := fetch.Event
 	started := host.Clock()
 
+	const usualKeyBytes = 160 // a longer key only costs an allocation
 	_, bucket := shard.ShardOf(node.Layout, e.Change.ID)
-	key := shard.AppendKey(make([]byte, 0, 160), bucket, e.Change.ID)
+	key := shard.AppendKey(make([]byte, 0, usualKeyBytes), bucket, e.Change.ID)
 	value, err := store.GetUser(fetch.DB, e.Shard, key)
 	done <- readDone{slot: slot, took: host.Clock() - started}
 

@@ -18,12 +18,15 @@ const progressInterval = 500 * time.Millisecond
 func readBack(node *bus.Node, loops *bus.Replicas, db store.DB, s int, fx replica.Effect, flushed <-chan struct{}) {
 	<-flushed
 
+	inbox := loops.ByShard[s].In
 	partial := replica.Event{Kind: replica.SnapshotRead, Shard: s, Serial: fx.Serial, Partial: true}
+
+	// Open the flushed files as a database of their own. That may copy them, so report progress meanwhile.
 	copying := make(chan struct{})
 	var reporter sync.WaitGroup
 	reporter.Go(func() {
 		for range copying {
-			loops.ByShard[s].In <- []*replica.Event{new(partial)}
+			inbox <- []*replica.Event{new(partial)}
 		}
 	})
 	files, err := store.OpenFlushed(db, s, fx.Staged, copying)
@@ -37,6 +40,7 @@ func readBack(node *bus.Node, loops *bus.Replicas, db store.DB, s int, fx replic
 		defer store.CloseScan(scan)
 	}
 
+	// Sum up the users and reservations. Give up if the replica no longer waits for the result.
 	result := replica.Event{Kind: replica.SnapshotRead, Shard: s, Serial: fx.Serial}
 	reported := time.Now()
 	w := store.NewWalk(scan, []byte{0})
@@ -57,19 +61,20 @@ func readBack(node *bus.Node, loops *bus.Replicas, db store.DB, s int, fx replic
 				return
 			}
 			reported = time.Now()
-			loops.ByShard[s].In <- []*replica.Event{new(partial)}
+			inbox <- []*replica.Event{new(partial)}
 		}
 	}
 
+	// Report the result.
 	if err == nil {
 		err = w.Err
+	}
+	if err != nil {
+		result.Reason = err.Error()
 	}
 	if info, _ := bus.InspectReplica(loops, s); err != nil && replica.AwaitsReadBack(&info.State, fx.Serial) {
 		node.Log.Error("a received snapshot cannot be read back, so it is rejected; check this node's disk", "shard", s,
 			"error", err)
 	}
-	if err != nil {
-		result.Reason = err.Error()
-	}
-	loops.ByShard[s].In <- []*replica.Event{&result}
+	inbox <- []*replica.Event{&result}
 }

@@ -1,33 +1,11 @@
 package replicas
 
 import (
-	"slices"
-
-	"tandem/internal/host"
-	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
 )
-
-// RunSnapshotStarts passes the beginning of each incoming snapshot on to its replica, and tells it whether the node can
-// stage it (rule R57). Only such an event makes a replica stage, so none can start between the inspection and the step.
-func RunSnapshotStarts(loops *bus.Replicas, starts <-chan bus.SnapshotStart, mayStage <-chan struct{}) {
-	for start := range starts {
-		e := start.Event
-		stagesAnother := func(info bus.ReplicaInfo) bool {
-			return info.State.Backing.Receiving == replica.StagedSnapshot && info.State.Shard != e.Shard
-		}
-		infos := bus.InspectReplicas(loops)
-		e.Snapshot.Occupied = !host.IsClosed(mayStage) || slices.ContainsFunc(infos, stagesAnother)
-
-		loop := loops.ByShard[e.Shard]
-		loop.In <- []*replica.Event{e}
-		close(start.Queued)
-		<-loop.SnapshotSeen // the loop finishes that batch before it responds to the next inspection
-	}
-}
 
 // targetOf returns the contents that an effect of a snapshot writes to.
 func targetOf(r *Replica, fx *replica.Effect) *contents {
@@ -66,6 +44,7 @@ func serializeUnstage(l *loop, r *Replica, _ *replica.Effect, _ *replica.Event) 
 
 // serializeSwap appends the part that replaces the replica's data with the staged copy.
 func serializeSwap(l *loop, r *Replica, fx *replica.Effect, _ *replica.Event) {
+	// The staged copy brings its ready indexes along. Emptied marks them as complete, under a new serial number.
 	staged := &r.staged.indexes
 	built := index.Enabled{Set: staged.Ready, Fields: staged.Fields, Sparse: staged.Sparse}
 	if fx.LSN == 0 { // an empty snapshot stores nothing, not even its indexes' progress
@@ -122,4 +101,14 @@ func serializeSnapshotEnd(l *loop, r *Replica, fx *replica.Effect, e *replica.Ev
 	}
 
 	l.box.parts = append(l.box.parts, stagedIf(fx, part))
+}
+
+// allBuckets returns buckets that all have the given value.
+func allBuckets(value uint64) store.Buckets {
+	var buckets store.Buckets
+	for i := range buckets {
+		buckets[i] = value
+	}
+
+	return buckets
 }
