@@ -21,8 +21,8 @@ const minThrottled = 80 * time.Millisecond
 func runBulkPace(log *slog.Logger, db store.DB, waited, flushing <-chan struct{},
 	published *atomic.Pointer[textapi.CPU], root fs.FS) {
 	var duty admit.Duty
-	var flushes int       // see admit.CompactionShare
-	var throttled []int64 // how many seconds ago the quota ran out, within the last minute
+	var flushes int       // flushes of all shards since RocksDB last had nothing to compact
+	var throttled []int64 // for each time that the quota ran out in the last minute: how many seconds ago
 	cpu := cgroup.Read(root)
 	seconds := time.Tick(time.Second)
 
@@ -33,9 +33,12 @@ func runBulkPace(log *slog.Logger, db store.DB, waited, flushing <-chan struct{}
 			flushes = 0
 		}
 		compactions := admit.CompactionShare(share, limit, flushes)
-		// Flushes do not yield to requests, because memory and the WAL would grow meanwhile.
-		const ms = int64(time.Millisecond)
-		rested := store.SetPauses(db, admit.Pause(limit, ms), admit.Pause(compactions, ms))
+
+		// These are the pauses after each ms of work. Flushes yield only to the quota, and not to requests, because
+		// memory and the WAL would grow meanwhile.
+		flushPause := admit.Pause(limit, int64(time.Millisecond))
+		compactionPause := admit.Pause(compactions, int64(time.Millisecond))
+		rested := store.SetPauses(db, flushPause, compactionPause)
 		published.Store(&textapi.CPU{Quota: cpu.Quota, ThrottledSecondsAgo: throttled, BulkShare: share,
 			RestedMs: time.Duration(rested).Milliseconds()})
 
@@ -52,7 +55,7 @@ func runBulkPace(log *slog.Logger, db store.DB, waited, flushing <-chan struct{}
 				continue
 			}
 
-			if len(throttled) == 0 { // a node that is throttled badly cannot tell the status
+			if len(throttled) == 0 { // log it too, because a badly throttled node cannot respond to STATUS
 				log.Warn("this node is throttled by its CPU quota, so requests may be late", "cpus", cpu.Quota)
 			}
 			throttled = append(throttled, 0)
