@@ -19,8 +19,7 @@ const keepAliveInterval = 5 * time.Second
 
 // handleWatch parses the filter of WATCH and returns a bus.Watcher, which makes Serve stream events.
 func handleWatch(wiring *bus.Wiring, args []string) any {
-	const allShards = -1
-	sub := bus.Watcher{Shard: allShards, Lines: make(chan any, bus.WatchQueueSize), Writes: len(args) > 0}
+	sub := bus.Watcher{Shard: bus.AnyShard, Lines: make(chan any, bus.WatchQueueSize), Writes: len(args) > 0}
 
 	switch {
 	case len(args) == 0, len(args) == 1 && args[0] == "writes":
