@@ -28,8 +28,8 @@ var ErrTruncated = errors.New("the feed was cut off")
 // ErrStalled means that a feed sent nothing for too long.
 var ErrStalled = errors.New("the feed stalled")
 
-// errReopen means that a batch must be read again on a new connection, so that the same attributes are private in all
-// its lines.
+// errReopen means that a batch must be read again on a new connection: so that the same attributes are private in all
+// its lines, or because it lacks private attributes that the client wants.
 var errReopen = errors.New("the private attributes have changed")
 
 // Line is a line of the feed.

@@ -40,8 +40,8 @@ type FeedQuery struct {
 	// later.
 	Proven bool
 
-	// Persist also retries permanent failures of the first connection, and rejections however long they last. Only a
-	// gap, or a gateway that finds the token in Since invalid, still ends the feed.
+	// Persist also retries permanent failures of the first connection, and rejections however long they last. The
+	// feed still ends at a gap, if a gateway finds the token in Since invalid, and when Patience runs out.
 	Persist bool
 }
 
@@ -55,54 +55,28 @@ type FeedQuery struct {
 //   - later, the gateway itself has kept rejecting the request for a minute. Whatever a proxy responds is retried.
 func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch, error] {
 	return func(yield func(Batch, error) bool) {
-		f := follower{query: q, pause: minPause, noticed: map[string]time.Time{}}
-		var conn connection
-		defer func() { hangUp(&conn) }()
-
-		// Ask for private attributes only once there are some. Until then, any token and any gateway's release will do.
-		c := join(gateways)
-		wantsPrivate := c.private
-		c.private = false
-
-		var tried []*health   // the gateways that have failed since the last pause
-		var movedAt time.Time // when the connection was made, or last had news from a node
-		lastLines := 0        // the size of the last batch, as an estimate of the next
+		f := follower{client: join(gateways), query: q, pause: minPause, noticed: map[string]time.Time{}}
+		defer hangUp(&f.conn)
 
 		for ctx.Err() == nil {
 			// Read a batch, on a new connection if none is open.
 			var batch Batch
 			var err error
-			isFirst := conn.in == nil
+			isFirst := f.conn.in == nil
 			if isFirst {
-				c.gateway = choose(c.gateways, tried)
-				conn, err = connect(ctx, c, f.query)
+				f.conn, err = connect(ctx, nextClient(&f), f.query)
 			}
 			if err == nil {
-				batch, err = readBatch(&conn, lastLines)
+				batch, err = readBatch(&f.conn, f.lastLines)
 			}
-
-			// Read it again if it lacks private attributes that are wanted, or if those have changed within it.
-			switch lacksPrivate := wantsPrivate && len(batch.Private) > 0 && !conn.included; {
-			case lacksPrivate && c.private:
-				err = failure{permanent: true, error: errors.New("include=private does not reach the gateway")}
-			case lacksPrivate, errors.Is(err, errReopen):
-				c.private = c.private || lacksPrivate
-				hangUp(&conn)
-				continue
-			}
-
-			// Leave a gateway that has sent only heartbeats for long, because another may reach the nodes.
-			if isFirst || !isHeartbeat(batch, f.query.Since) {
-				movedAt = time.Now()
-			} else if len(c.gateways) > 1 && time.Since(movedAt) > quietOutage {
-				err = errCutOff
-			}
-
-			// Deliver the batch.
 			if err == nil {
-				acquit(c.gateway)
-				lastLines = len(batch.Lines)
 				batch.First = isFirst
+				err = checkBatch(&f, batch, time.Now())
+			}
+
+			// Deliver it.
+			if err == nil {
+				acquit(f.client.gateway)
 				batch.Notice = advance(&f, batch, time.Now())
 				isLast := batch.Checkpoint.CaughtUp && !q.Follow
 				if !yield(batch, nil) || isLast {
@@ -111,17 +85,14 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 				continue
 			}
 
-			// The connection has failed. End the feed, or report the failure and go on to the next gateway.
-			hangUp(&conn)
-			if ctx.Err() != nil {
-				break
+			// Any error ends the connection, but these two are no failure of the gateway.
+			hangUp(&f.conn)
+			if errors.Is(err, errReopen) || ctx.Err() != nil {
+				continue
 			}
-			tried = append(tried, c.health)
-			verdict := severityOf(err)
-			if verdict != healthy {
-				blame(c.gateway, verdict)
-			}
-			f.mayBeLocal = verdict != healthy && len(tried) < len(c.gateways)
+
+			// End the feed, or report the failure and go on to the next gateway.
+			leaveGateway(&f, err)
 			if final := judge(&f, err, time.Now()); final != nil {
 				yield(Batch{}, final)
 				return
@@ -129,10 +100,8 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 			if !yield(Batch{Broken: err, Notice: notice(&f, err.Error()+"; retrying", time.Now())}, nil) {
 				return
 			}
-
-			if len(tried) >= len(c.gateways) {
-				tried = nil
-				backOff(ctx, &f)
+			if len(f.tried) >= len(f.client.gateways) {
+				endRound(ctx, &f)
 			}
 		}
 
@@ -140,15 +109,62 @@ func Follow(ctx context.Context, gateways []Client, q FeedQuery) iter.Seq2[Batch
 	}
 }
 
-// backOff pauses until the next round of the gateways, or until ctx ends. It doubles the next pause.
-func backOff(ctx context.Context, f *follower) {
-	select {
-	case <-time.After(f.pause):
-	case <-ctx.Done():
-	}
-	f.pause = min(2*f.pause, maxPause)
+// follower is the state of Follow.
+type follower struct {
+	client Client    // its gateway is that of the latest connection
+	query  FeedQuery // Since is the last batch's token
+
+	// asksPrivate means that requests ask for the private attributes. Even for a client that wants them, it is set only
+	// once the feed has shown that there are some. Until then, any token and any gateway's release will do.
+	asksPrivate bool
+
+	conn      connection
+	connected bool      // a batch has been delivered, on this connection or an earlier one
+	newsAt    time.Time // when conn had its first batch, or the last one that was no heartbeat
+	lastLines int       // the size of the last batch, as an estimate of the next
+
+	// A round tries each gateway once, and ends with a pause.
+	tried      []*health     // the gateways that have failed in this round
+	mayBeLocal bool          // a gateway that has not been tried yet may not have the last failure
+	pause      time.Duration // how long the next pause lasts
+
+	// The current outage. A time is zero unless its trouble lasts.
+	failingSince     time.Time            // the first failure since the last progress
+	rejectedSince    time.Time            // the first of the gateway's consecutive rejections
+	unavailableSince time.Time            // the first of the consecutive checkpoints with unavailable shards
+	noticed          map[string]time.Time // when each notice was given
 }
 
+// nextClient chooses the gateway for the next connection, and returns the client that makes its request.
+func nextClient(f *follower) Client {
+	f.client.gateway = choose(f.client.gateways, f.tried)
+	c := f.client
+	c.private = f.asksPrivate
+
+	return c
+}
+
+// checkBatch returns why a batch must not be delivered, or nil. It also records what the batch shows: that requests
+// must ask for private attributes, or that the gateway has news from a node.
+func checkBatch(f *follower, batch Batch, now time.Time) error {
+	lacksPrivate := f.client.private && len(batch.Private) > 0 && !f.conn.included
+
+	switch {
+	case lacksPrivate && f.asksPrivate:
+		return failure{permanent: true, error: errors.New("include=private does not reach the gateway")}
+	case lacksPrivate:
+		f.asksPrivate = true
+		return errReopen
+	case batch.First || !isHeartbeat(batch, f.query.Since):
+		f.newsAt = now
+	case len(f.client.gateways) > 1 && now.Sub(f.newsAt) > quietOutage: // another gateway may reach the nodes
+		return errCutOff
+	}
+
+	return nil
+}
+
+// errCutOff means that a gateway has sent only heartbeats for longer than quietOutage.
 var errCutOff = failure{error: errors.New("the gateway reaches none of the feed's shards"),
 	status: http.StatusServiceUnavailable, byGateway: true}
 
@@ -166,18 +182,25 @@ func hangUp(conn *connection) {
 	*conn = connection{}
 }
 
-// follower is what Follow remembers across connections. A time is zero unless its trouble lasts.
-type follower struct {
-	query      FeedQuery     // Since is the last batch's token
-	connected  bool          // a batch has arrived
-	mayBeLocal bool          // a gateway that has not been tried yet may not have the last failure
-	pause      time.Duration // the next pause between two rounds of the gateways
+// leaveGateway records that the current gateway has failed in this round, and blames it unless any other would have
+// given the same response.
+func leaveGateway(f *follower, err error) {
+	f.tried = append(f.tried, f.client.health)
+	verdict := severityOf(err)
+	if verdict != healthy {
+		blame(f.client.gateway, verdict)
+	}
+	f.mayBeLocal = verdict != healthy && len(f.tried) < len(f.client.gateways)
+}
 
-	failingSince     time.Time // the first failure since the last progress
-	rejectedSince    time.Time // the first of the gateway's consecutive rejections
-	unavailableSince time.Time // the first of the consecutive checkpoints with unavailable shards
-
-	noticed map[string]time.Time // when each notice about the current outage was given
+// endRound pauses until the next round of the gateways, or until ctx ends. It doubles the next pause.
+func endRound(ctx context.Context, f *follower) {
+	select {
+	case <-time.After(f.pause):
+	case <-ctx.Done():
+	}
+	f.tried = nil
+	f.pause = min(2*f.pause, maxPause)
 }
 
 // advance records a batch, and returns its notice.
@@ -195,6 +218,7 @@ func advance(f *follower, batch Batch, now time.Time) string {
 	}
 	f.query.Since = at.Token
 	f.connected = true
+	f.lastLines = len(batch.Lines)
 	f.rejectedSince = time.Time{}
 
 	if len(at.Unavailable) > 0 {
