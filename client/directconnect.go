@@ -70,25 +70,25 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 	defer cancel()
 
 	// Find the cluster's nodes. With TLS a client may not ask for them, so the URL must list them all.
-	cluster, err := parseCluster(nodes)
+	given, err := parseCluster(nodes)
 	if err != nil {
 		return nil, err
 	}
-	seeds := cluster.members
+	found := given
 	if o.CertDir == "" {
-		cluster, err = discover(limited, cluster)
+		found, err = discover(limited, given)
 	} else {
-		err = checkNames(cluster)
+		err = checkNames(given)
 	}
 	if err != nil {
 		return nil, setupError(ctx, err)
 	}
 
 	config := routerConfig
-	config.Cluster = cmp.Or(cluster.name, defaultCluster)
+	config.Cluster = cmp.Or(found.name, defaultCluster)
 	config.Build = "Go client " + runtime.Version()
 	config.Listen = filepath.Base(os.Args[0]) // how the nodes name this client
-	layout := shard.Layout{Nodes: len(cluster.members), Shards: cmp.Or(cluster.shards, defaultShards)}
+	layout := shard.Layout{Nodes: len(found.members), Shards: cmp.Or(found.shards, defaultShards)}
 	if err := shard.CheckLayout(layout); err != nil {
 		return nil, invalid("with Options.CertDir, the URL must list all nodes, and the number of shards: %v", err)
 	}
@@ -108,10 +108,10 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 		AllowRetry: rate.NewLimiter(retriesPerSecond, retryBurst).Allow,
 	}
 	start := func(members []host.Member) *router.Router {
-		layout.Nodes = len(members)
-		return router.Start(config, members, layout, source, gate, router.NoMetrics(), o.Logger)
+		current := shard.Layout{Nodes: len(members), Shards: layout.Shards}
+		return router.Start(config, members, current, source, gate, router.NoMetrics(), o.Logger)
 	}
-	t.router.Store(start(cluster.members))
+	t.router.Store(start(found.members))
 
 	if err := awaitViews(limited, t.router.Load()); err != nil {
 		t.close()
@@ -119,9 +119,10 @@ func connectDirect(ctx, life context.Context, nodes string, o Options) (transpor
 	}
 
 	if o.CertDir == "" { // otherwise the URL lists all nodes, and the router keeps dialing those addresses
-		cluster.members = seeds
+		// Ask the nodes of the URL, but accept only the cluster that was found now.
+		seeds := cluster{name: found.name, shards: found.shards, members: given.members}
 		t.background.Add(1)
-		go rediscover(t, cluster, start)
+		go rediscover(t, seeds, start)
 	}
 
 	return t, nil

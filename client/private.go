@@ -14,9 +14,9 @@ func (c Client) PrivateKeys(ctx context.Context) ([]string, error) {
 		return nil, Error{Class: ErrNeedsGateway, Detail: "listing private keys needs a URL with http:// or https://"}
 	}
 
-	call, release := untilClosed(ctx, t)
+	callCtx, release := untilClosed(ctx, t)
 	defer release()
-	keys, err := httpapi.PrivateKeys(httpapi.WithContext(call, t.gateways))
+	keys, err := httpapi.PrivateKeys(httpapi.WithContext(callCtx, t.gateways))
 
 	return keys, publicError(ctx, c.life, err)
 }

@@ -115,9 +115,9 @@ func (t restTransport) do(ctx context.Context, op Op) (User, error) {
 		return User{}, op.err
 	}
 
-	call, release := untilClosed(ctx, t)
+	callCtx, release := untilClosed(ctx, t)
 	defer release()
-	gateway := httpapi.WithContext(call, t.gateways)
+	gateway := httpapi.WithContext(callCtx, t.gateways)
 
 	var user httpapi.TaggedUser
 	var err error
@@ -142,7 +142,7 @@ func (t restTransport) getAll(ctx context.Context, ids []string) ([]User, error)
 }
 
 func (t restTransport) writeAll(ctx context.Context, ops []Op, results []Result) {
-	call, release := untilClosed(ctx, t)
+	callCtx, release := untilClosed(ctx, t)
 	defer release()
 
 	writes := make([]httpapi.Write, len(ops))
@@ -151,18 +151,18 @@ func (t restTransport) writeAll(ctx context.Context, ops []Op, results []Result)
 		writes[i] = httpapi.Write{Line: line, IfMatch: ops[i].ifMatch}
 	}
 
-	httpapi.WriteAll(httpapi.WithContext(call, t.gateways), writes)
+	httpapi.WriteAll(httpapi.WithContext(callCtx, t.gateways), writes)
 	for i, w := range writes {
 		results[i] = Result{ETag: w.ETag, Err: w.Err}
 	}
 }
 
 func (t restTransport) query(ctx context.Context, values url.Values, goal queryGoal) (Page, int, error) {
-	call, release := untilClosed(ctx, t)
+	callCtx, release := untilClosed(ctx, t)
 	defer release()
 
 	var source Source
-	gateway := httpapi.WithSources(httpapi.WithContext(call, t.gateways), func(kind string, scan api.ScanReason) {
+	gateway := httpapi.WithSources(httpapi.WithContext(callCtx, t.gateways), func(kind string, scan api.ScanReason) {
 		source = sourceOf(kind, scan)
 	})
 	if goal == wantCount {
@@ -182,10 +182,10 @@ func (t restTransport) query(ctx context.Context, values url.Values, goal queryG
 // feed yields only batches that have a checkpoint, and logs the interruptions between them.
 func (t restTransport) feed(ctx context.Context, q httpapi.FeedQuery) iter.Seq2[httpapi.Batch, error] {
 	return func(yield func(httpapi.Batch, error) bool) {
-		call, release := untilClosed(ctx, t)
+		callCtx, release := untilClosed(ctx, t)
 		defer release()
 
-		for batch, err := range httpapi.Follow(call, []httpapi.Client{t.gateways}, q) {
+		for batch, err := range httpapi.Follow(callCtx, []httpapi.Client{t.gateways}, q) {
 			if batch.Notice != "" {
 				t.log.Warn("the change feed was interrupted", "state", inOwnTerms(batch.Notice, batch.Broken))
 			}

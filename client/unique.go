@@ -18,10 +18,10 @@ func (c Client) UniqueFields(ctx context.Context) ([]string, error) {
 		return nil, Error{Class: ErrNeedsGateway, Detail: "listing the unique fields needs a URL with http:// or https://"}
 	}
 
-	call, release := untilClosed(ctx, t)
+	callCtx, release := untilClosed(ctx, t)
 	defer release()
 
-	fields, known, err := httpapi.ReadUniqueFields(httpapi.WithContext(call, t.gateways))
+	fields, known, err := httpapi.ReadUniqueFields(httpapi.WithContext(callCtx, t.gateways))
 	if err == nil && !known {
 		return nil, invalid("the gateway does not list the unique fields; upgrade it")
 	}
