@@ -5,14 +5,17 @@
 //	users and writes     record.go, change.go, condition.go, reply.go, validate.go, key.go
 //	placement            place.go, view.go, witness.go, topology.go
 //	counts and lists     cover.go, page.go
-//	who may connect      greeting.go, identity.go, incarnation.go, member.go, addresses.go
+//	who may connect      greeting.go, identity.go, incarnation.go, member.go, addresses.go, occupant.go
 //	changing the nodes   intent.go, plan.go, move.go, operation.go, preflight.go, zone.go, reorder.go
 //	repairs and scrubs   repairs.go, scrub.go, digest.go, corruption.go
 //	giving data up       fate.go, age.go
 //	accepting a loss     knowncopy.go, loss.go, salvage.go, tenure.go
 //	offline recovery     restore.go, winner.go, recovered.go
-//	optional features    index.go, constraint.go, reservation.go, private.go, feed.go, stamp.go
+//	optional features    index.go, private.go, feed.go, stamp.go
+//	unique values        constraint.go, constraintname.go, reservation.go, sweep.go
 //	status reports       replication.go, onereplica.go, skew.go, space_advice.go
+//	within a node        notice.go, overlap.go
+//	constants and text   versions.go, times.go, ascii.go, quantity.go
 //
 // The state machines of replication are in the subpackages replica, lease and views. What a single process decides
 // about itself is in space, diskhealth, walcheck, pipeline, readiness and admit. ARCHITECTURE.md lists the others.

@@ -49,8 +49,12 @@ func Redirect(t *Topology, in Intent, up []bool) Intent {
 	return in
 }
 
-// CheckIntent returns an ErrRefused if an operation cannot begin. While another one runs, only its joining node can be
-// replaced (rule R65). The slices of t must be filled in, even if the nodes have never changed.
+// CheckIntent returns an ErrRefused if the nodes that an intent names cannot leave or join, or if an operation is
+// running and the intent does not replace its joining node (rule R65). The slices of t must be filled in, even if the
+// nodes have never changed.
+//
+// It judges by the topology alone, so its verdict can differ from that of Begin, which the cluster uses. Begin also
+// ends a healing, redirects the intent, may extend the running operation, and calls CheckDeparture.
 func CheckIntent(t *Topology, in Intent) error { return cmp.Or(checkIdle(t, in), checkNodes(t, in)) }
 
 // Begin returns the topology in which an intent is being carried out, or an ErrRefused. up is indexed by node, and
@@ -63,8 +67,11 @@ func Begin(t Topology, in Intent, views []View, up []bool, version uint64) (Topo
 	node := SlotOf(t.Slots, in.Leaving)
 	running := t.Operation
 
+	// The intent extends the running operation if it passes two tests. First, there must be an operation that can be
+	// extended, and a node to remove.
 	extends := running.Kind != NoOperation && version >= capability.ExtendedOperations && slices.Contains(t.Ring, node)
 	if extends {
+		// Second, there must be a reason: the node may be blocking the operation, or that cannot be cancelled.
 		lags := slices.ContainsFunc(views, func(v View) bool { return v.Backup == node && !v.InSync })
 		holds := slices.ContainsFunc(views, func(v View) bool { return HasRole(v, node) })
 

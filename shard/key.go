@@ -46,7 +46,7 @@ func AppendKey(b []byte, bucket byte, id string) []byte {
 	return append(append(b, tagText), id...)
 }
 
-// KeyID returns the user id in a key that AppendKey made. For any other key, it returns false.
+// KeyID returns the id in a user's key. For any other key, including a reservation's, it returns false.
 func KeyID(key []byte) (string, bool) {
 	if len(key) <= idAt || key[0] != UserPrefix {
 		return "", false

@@ -17,8 +17,8 @@ type Token = struct {
 	UpTo        uint64
 }
 
-// Constraint names a unique field, followed by any options. State is 1 while it is being checked, 2 once it is
-// verified, and 3 while it is being dropped.
+// Constraint names a unique field, followed by any options. State is a shard.ConstraintState: 1 while the constraint is
+// being checked, 2 once it is verified, and 3 while it is being dropped.
 type Constraint struct {
 	Field string
 	State uint8
@@ -27,11 +27,18 @@ type Constraint struct {
 // MaxConstraintsIn5 is how many constraints a peer with protocol version 5 can decode.
 const MaxConstraintsIn5 = 4
 
-// maxConstraints allows for eight fields, each with four sets of options.
-const maxConstraints = 8 * 4
+// The limits on a frame's lists. They repeat those in shard/constraint.go, because wire does not import shard.
+const (
+	maxUniqueFields  = 8  // shard.MaxConstraints
+	maxOptionSets    = 4  // a field has several constraints while its options change
+	maxArrayElements = 16 // shard.MaxElements
 
-// maxTokens allows for a full array under each constraint. Before version 8, a write needs at most maxConstraints.
-const maxTokens = 16 * maxConstraints
+	maxConstraints = maxUniqueFields * maxOptionSets
+
+	// maxTokens allows for a full array under each constraint. Before capability.UniqueElements, a write needs at most
+	// maxConstraints.
+	maxTokens = maxArrayElements * maxConstraints
+)
 
 var (
 	tokenElements      = append([]Shape{{Name: "reservation", Type: String}}, uintElements("epoch", "lsn", "upto")...)
