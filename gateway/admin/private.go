@@ -12,10 +12,14 @@ import (
 
 // PrivateSurvey is the result of asking all nodes once about the private attributes.
 type PrivateSurvey struct {
-	Latest  shard.Private         // Keys is nil if no node has responded
+	Latest  shard.Private         // the most recent list; valid only if KnowsPrivate
 	Reports []shard.PrivateReport // by node number
 	Nodes   IndexSurvey           // names only the nodes that can take a change, and the silent ones
 }
+
+// KnowsPrivate reports whether a node has told the survey which attributes are private. A node's list is never nil,
+// even if it has no keys.
+func KnowsPrivate(survey PrivateSurvey) bool { return survey.Latest.Keys != nil }
 
 // privateReply holds a node's responses.
 type privateReply struct {
@@ -35,7 +39,7 @@ func SurveyPrivate(cluster Cluster) PrivateSurvey {
 		case slot.Status == shard.SlotEmpty:
 			continue
 		case errors.Is(r.err, errUnknownCommand): // nothing can be private beside such a release
-			r.list.Keys = []string{}
+			r.list.Keys = []string{} // not nil, so that it counts for KnowsPrivate
 		case r.err != nil:
 			survey.Nodes.Silent = append(survey.Nodes.Silent, api.NodeFailure{Node: slot.Name, Reason: r.err.Error()})
 			continue

@@ -40,7 +40,7 @@ func purgeNode(cluster Cluster, slot shard.Slot, id string) api.NodePurge {
 		p.State, p.Detail = space.PurgeFailed, err.Error()+hint
 	case err != nil:
 		p.State, p.Detail = purgeUnreachable, err.Error()+hint
-	case p.State == "":
+	case p.State == "": // a node always reports a state, so this JSON came from another kind of server
 		p.State, p.Detail = space.PurgeFailed, errNotNode.Error()
 	}
 	p.Name = slot.Name

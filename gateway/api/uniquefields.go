@@ -15,7 +15,8 @@ const IndexedHeader = "Tandem-Indexed"
 // whether the email has an index.
 const NoLookupHeader = "Tandem-No-Lookup"
 
-// noUniqueFields tells a cluster without constraints from a gateway that does not know of any.
+// noUniqueFields stands for an empty list, so that the header is never empty. A client, such as httpapi.UniqueFields,
+// can then tell a cluster without such fields from a gateway of an earlier release, which sends no header.
 const noUniqueFields = "none"
 
 // FormatUniqueFields returns the value of UniqueHeader.
@@ -32,7 +33,8 @@ func FormatUniqueFields(fields []string) string {
 	return strings.Join(escaped, ",")
 }
 
-// ParseUniqueFields is the inverse of FormatUniqueFields.
+// ParseUniqueFields is the inverse of FormatUniqueFields. It also returns no fields for a missing header, so a caller
+// to whom the difference matters must check for "" itself.
 func ParseUniqueFields(header string) ([]string, error) {
 	if header == "" || header == noUniqueFields {
 		return nil, nil

@@ -49,7 +49,7 @@ func changePrivate(service *Service, c *call) response {
 	// Record the change in the cluster.
 	survey := admin.SurveyPrivate(clusterOf(service))
 	switch {
-	case survey.Latest.Keys == nil:
+	case !admin.KnowsPrivate(survey):
 		return problem(api.CodeUnavailable, admin.PrivateSilence(survey))
 	case len(survey.Nodes.Reports) == 0:
 		return problem(api.CodeChangeRefused, "the nodes' release has no private attributes; upgrade them")

@@ -29,6 +29,8 @@ func serveSession(service *Service, c *call) response {
 		s.MayWrite = role >= auth.Write
 	}
 
+	// Reveal only what the role can learn elsewhere. The monitor role sees the unique fields in /status, but listing the
+	// private keys needs the read role.
 	set := service.Router.Views.Load()
 	if s.MayRead {
 		s.PrivateKeys = set.Private.Keys

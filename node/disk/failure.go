@@ -28,13 +28,14 @@ func restartAfterFailure(node *bus.Node, replicas *bus.Replicas, wiring *WALWiri
 		<-saved
 	}
 
-	for err := cause; err != nil; {
+	// Reject writes until the disk has room and passes a probe.
+	for {
 		publishDiskError(replicas, wiring, fmt.Sprintf("%v: %v", store.ErrFull, cause))
 		time.Sleep(bus.DiskRetryInterval)
 
-		err = store.CheckSpace(node.Config.Data, store.Reserve)
-		if err == nil {
-			err = store.ProbeDisk(node.Config.Data)
+		hasRoom := store.CheckSpace(node.Config.Data, store.Reserve) == nil
+		if hasRoom && store.ProbeDisk(node.Config.Data) == nil {
+			break
 		}
 	}
 

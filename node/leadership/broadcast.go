@@ -15,14 +15,15 @@ import (
 
 // audience is the gateways that have subscribed to the views, and what they were last sent.
 type audience struct {
-	conns   map[*bus.Conn]bool
-	state   *views.State  // nil until the views are known
-	cluster *wire.Message // the frame with the topology; nil if the cluster's nodes have never changed
+	conns         map[*bus.Conn]bool
+	state         *views.State  // nil until the views are known
+	topologyFrame *wire.Message // nil if the cluster's nodes have never changed
 }
 
-// RunBroadcast passes each new cluster state on to those who only observe it. The gateways get the views and the
-// topology (the nodes and the placement of shards), also when they subscribe. WATCH gets an event for each changed
-// view, and STATUS the time that shards spend without an in-sync backup.
+// RunBroadcast passes each new cluster state on to those who take no part in replication. The gateways get the views
+// and the topology (the nodes and the placement of shards), also when they subscribe. WATCH gets an event for each
+// changed view, and STATUS the time that shards spend without an in-sync backup. If the node does not know its
+// cluster's origin yet, that is recorded for its handshakes.
 func RunBroadcast(node *bus.Node, wiring *BroadcastWiring) {
 	gateways := audience{conns: map[*bus.Conn]bool{}}
 	oneReplica := oneReplicaTimer{since: time.Now()}
@@ -38,9 +39,9 @@ func RunBroadcast(node *bus.Node, wiring *BroadcastWiring) {
 
 			bus.RecordOrigin(wiring.Origin, state) // a newly joined store learns here which cluster it belongs to
 
-			cluster := adoptState(&gateways, &state, wiring.OwnSince)
+			topologyFrame := adoptState(&gateways, &state, wiring.OwnSince)
 			for conn := range gateways.conns {
-				sendViews(conn, cluster, &state)
+				sendViews(conn, topologyFrame, &state)
 			}
 
 		case subscription := <-wiring.Subscriptions:
@@ -48,7 +49,7 @@ func RunBroadcast(node *bus.Node, wiring *BroadcastWiring) {
 				delete(gateways.conns, subscription.Conn)
 			} else {
 				gateways.conns[subscription.Conn] = true
-				sendViews(subscription.Conn, gateways.cluster, gateways.state)
+				sendViews(subscription.Conn, gateways.topologyFrame, gateways.state)
 			}
 
 		case reply := <-wiring.OneReplica:
@@ -63,8 +64,8 @@ func adoptState(a *audience, state *views.State, ownSince bus.Latest[uint64]) *w
 	a.state = state
 
 	var sent uint64 // the revision of the topology that the gateways have
-	if a.cluster != nil {
-		sent = a.cluster.Revision
+	if a.topologyFrame != nil {
+		sent = a.topologyFrame.Revision
 	}
 	if state.Topology.Revision <= sent {
 		return nil
@@ -72,22 +73,22 @@ func adoptState(a *audience, state *views.State, ownSince bus.Latest[uint64]) *w
 
 	topology := state.Topology
 	topology.Roster = shard.Disinherit(topology.Roster, *ownSince.Load(), nil)
-	a.cluster = peer.ClusterFrame(&topology)
+	a.topologyFrame = peer.ClusterFrame(&topology)
 
-	return a.cluster
+	return a.topologyFrame
 }
 
 // sendViews sends a gateway the frame with the topology, and the views of a state. Either may be nil. If the gateway's
 // protocol version is too old for the topology frame, the gateway is disconnected instead, and its next handshake tells
 // it why.
-func sendViews(conn *bus.Conn, cluster *wire.Message, state *views.State) {
-	if cluster != nil && conn.Codec.Version() < capability.ClusterFrame {
+func sendViews(conn *bus.Conn, topologyFrame *wire.Message, state *views.State) {
+	if topologyFrame != nil && conn.Codec.Version() < capability.ClusterFrame {
 		conn.Raw.Close()
 		return
 	}
 
-	if cluster != nil {
-		bus.Deliver(conn, bus.Responses{Message: cluster})
+	if topologyFrame != nil {
+		bus.Deliver(conn, bus.Responses{Message: topologyFrame})
 	}
 	if state != nil {
 		bus.Deliver(conn, bus.Responses{Message: viewsFrame(state, conn.Codec.Version())})

@@ -36,7 +36,7 @@ func renewHold(c *catchUpSession, now int64) {
 }
 
 // holdForReadBack keeps the WAL while the peer reads back the snapshot of shard s, which may take longer than one hold
-// lasts. Other shards may send meanwhile.
+// lasts. It also gives up the shard's turn to send, so that the repairs of other shards proceed meanwhile.
 func holdForReadBack(c *catchUpSession, s int) {
 	renewHold(c, host.Clock())
 	c.turns.queue = shard.EndRepair(c.turns.queue, s)

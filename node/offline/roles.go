@@ -3,6 +3,7 @@ package offline
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"tandem/node/store"
 	"tandem/shard"
@@ -42,11 +43,11 @@ func readViews(d dataDir, out io.Writer) (joined bool, roles shardRoles, err err
 		return true, roles, nil
 	}
 	layout := views.SavedLayout(saved, d.identity.Shards)
-	ledAlone, err := views.LedAlone(saved, layout, node, views.EntryRules)
+	noBackup, err := views.LedAlone(saved, layout, node, views.EntryRules)
 	if err != nil {
 		return true, roles, nil
 	}
-	roles.ledAlone = ledAlone
+	roles.ledAlone = noBackup // if the views cannot be loaded below, no shard is known to have a witness
 
 	process := views.Process{Member: shard.PlaceholderMember(node, 0), Least: wire.Least, Most: wire.Most,
 		Rules: views.EntryRules}
@@ -56,13 +57,13 @@ func readViews(d dataDir, out io.Writer) (joined bool, roles shardRoles, err err
 	}
 
 	state, _, _ := views.LastState(service) // after an error the state has no views
-	return true, rolesIn(state.Views, node, ledAlone), nil
+	return true, rolesIn(state.Views, node, noBackup), nil
 }
 
 // rolesIn returns a node's roles in the views last. noBackup[s] is true if the node led shard s without an in-sync
-// backup.
+// backup. It led such a shard alone unless the view has a witness.
 func rolesIn(last []shard.View, node int, noBackup []bool) shardRoles {
-	roles := shardRoles{ledAlone: noBackup}
+	roles := shardRoles{ledAlone: slices.Clone(noBackup)}
 
 	for s, v := range last {
 		roles.foreign = append(roles.foreign, !shard.HasRole(v, node))

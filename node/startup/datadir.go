@@ -43,9 +43,10 @@ func prepareDataDir(dir string, log *slog.Logger) error {
 	return store.CheckSpace(dir, store.Opening)
 }
 
-// readDataDir returns the data directory's file names, and its corruption marks, which record the shards that are known
-// to be corrupt.
-func readDataDir(dir string, log *slog.Logger) (names []string, marks map[int]shard.Mark, err error) {
+// loadDataDir returns the data directory's file names, and its corruption marks, which record the shards that are known
+// to be corrupt. It also rewrites RocksDB's file CURRENT if that is damaged or missing, and rejects a store whose
+// format this release cannot open.
+func loadDataDir(dir string, log *slog.Logger) (names []string, marks map[int]shard.Mark, err error) {
 	names, err = store.ListDir(dir)
 	if err != nil {
 		return nil, nil, err

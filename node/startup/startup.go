@@ -86,7 +86,7 @@ func checkDataDir(o *opening) (err error) {
 	if err = prepareDataDir(dir, o.wiring.Log); err != nil {
 		return err
 	}
-	o.names, o.marks, err = readDataDir(dir, o.wiring.Log)
+	o.names, o.marks, err = loadDataDir(dir, o.wiring.Log)
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func TestAStartFinishesSettingAStoreAside(t *testing.T) {
 	}
 
 	w := &bus.Wiring{Node: bus.Node{Config: config.Config{Data: dir}, Log: slog.New(slog.DiscardHandler)}}
-	names, _, err := readDataDir(dir, w.Log)
+	names, _, err := loadDataDir(dir, w.Log)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -50,6 +50,8 @@ const (
 const noShard = -1
 
 // encodePartHeader returns the header record for entries of shard s, with spare capacity for their other records.
+// There must be at least one entry. All must have the same epoch and consecutive LSNs, because the header stores only
+// one epoch and the first LSN.
 func encodePartHeader(s int, entries []shard.Entry, now int64) []byte {
 	version := byte(partHeaderVersion)
 	if slices.ContainsFunc(entries, func(e shard.Entry) bool { return e.Before.Known }) {

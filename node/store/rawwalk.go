@@ -31,9 +31,12 @@ import (
 // copyAhead is how many bytes AdvanceRaw reads beyond the entry that it needs.
 const copyAhead = 16 << 10
 
-// AdvanceRaw replaces Advance for a whole walk. It also returns keys that a WipePart has deleted, until a compaction
-// drops them. In return it needs one iterator instead of two, and saves seven calls into C for most keys.
+// AdvanceRaw replaces Advance for a whole walk, which must go forward. It also returns keys that a WipePart has
+// deleted, until a compaction drops them. In return it needs one iterator instead of two, and saves seven calls into C
+// for most keys.
 func AdvanceRaw(w *Walk) bool {
+	// Let Advance seek the first key. Without the iterator live, it does not skip wiped keys. The walk has only a copy of
+	// the scan, so CloseScan still closes that iterator.
 	if !w.started {
 		w.scan.live = nil
 		if !Advance(w) {

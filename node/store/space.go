@@ -30,7 +30,8 @@ import (
 	"tandem/shard/space"
 )
 
-// ErrFull reports a disk that has no room for another write.
+// ErrFull reports a disk that has no room for another write, or whose free space cannot be read. Its text names no
+// cause, because it also begins the message with which a node rejects writes after any failure of the WAL loop.
 var ErrFull = errors.New("cannot write to the disk")
 
 // diskErrors are the errors that a failing or full disk returns. They do not mean that the data is corrupt, and a retry

@@ -35,7 +35,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // that batch.
 type SyncNote struct {
 	Head     walcheck.BatchHead // the batch's start number and batch number; Counts is empty
-	Sequence uint64
+	Sequence uint64             // the batch's sequence number in the WAL, as in Log.Sequence
+
 	// Boot is the BootID when the note was written. It is set to 0 after a failed write, which may have left garbage
 	// after the batch: recovery tolerates such garbage only after a reboot, and 0 counts as one.
 	Boot uint64
