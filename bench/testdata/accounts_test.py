@@ -370,7 +370,15 @@ class Races(unittest.TestCase):
     def log_in_and_out(self) -> None:
         id, email = new_account()
         ended = must(service.log_in(email, OLD))
-        _, *sessions = together([partial(service.log_out, ended)] + [partial(service.log_in, email, OLD)] * 4)
+
+        def log_out() -> str | None:
+            self.assertTrue(service.log_out(ended))
+            return None
+
+        def log_in() -> str | None:
+            return service.log_in(email, OLD)
+
+        _, *sessions = together([log_out] + [log_in] * 4)
         self.assertEqual([owner(session) for session in [ended] + sessions], [None] + [id] * 4)
 
     def lock_out(self) -> None:
