@@ -24,14 +24,21 @@ const (
 
 // Check validates the settings, and returns the ring and this node's index in it. Errors wrap proc.ErrSettings.
 func Check(c Config) ([]proc.Member, int, error) {
-	members, err := parseMembers(c)
+	members, err := parseMembers(c, Joins(c))
 	if err != nil {
 		return nil, 0, err
 	}
 	if err = shard.CheckLayout(LayoutOf(c, members)); err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", proc.ErrSettings, err)
 	}
-	if err = cmp.Or(checkIndexes(c.Indexes), checkZone(c.Zone), checkValues(c), checkBuffers(c)); err != nil {
+
+	fields, otherIndexes := index.SplitList(c.Indexes)
+	_, _, err = shard.ParseIndexList(otherIndexes)
+	if err = cmp.Or(index.CheckNames(fields), err); err != nil {
+		return nil, 0, fmt.Errorf("%w: --indexes: %w", proc.ErrSettings, err)
+	}
+
+	if err = cmp.Or(checkZone(c.Zone), checkValues(c), checkRetention(c), checkBuffers(c)); err != nil {
 		return nil, 0, err
 	}
 	if c.Data == "" {
@@ -46,16 +53,6 @@ func Check(c Config) ([]proc.Member, int, error) {
 	}
 
 	return members, self, nil
-}
-
-func checkIndexes(list string) error {
-	fields, others := index.SplitList(list)
-	_, _, err := shard.ParseIndexList(others)
-	if err = cmp.Or(index.CheckNames(fields), err); err != nil {
-		return fmt.Errorf("%w: --indexes: %w", proc.ErrSettings, err)
-	}
-
-	return nil
 }
 
 func checkZone(zone string) error {
@@ -81,7 +78,6 @@ func checkValues(c Config) error {
 		checkPurgeWithin(c.PurgeWithin),
 		aloneErr,
 		healErr,
-		checkRetention(c),
 		proc.Within("--scrub-every", c.ScrubEvery, 0, 365*24*time.Hour),
 		proc.Within("--scrub-mb", c.ScrubMB, 1, maxMB),
 		proc.Within("--witness-mb", c.WitnessMB, 1, maxMB),

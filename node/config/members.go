@@ -20,8 +20,8 @@ func Joins(c Config) bool {
 }
 
 // parseMembers returns the nodes in --nodes or, if the node joins, those in --join followed by the node itself.
-func parseMembers(c Config) ([]proc.Member, error) {
-	if !Joins(c) {
+func parseMembers(c Config, joins bool) ([]proc.Member, error) {
+	if !joins {
 		return proc.ParseMembers("--nodes", c.Nodes)
 	}
 

@@ -30,6 +30,8 @@ type reads struct {
 	startedAt []int64     // by slot: when its read started, or 0 if the slot is free
 	done      chan readDone
 	pool      diskhealth.ReadPool
+
+	rejected []*replica.Event // the requests that will not be read, until their clients have been told
 }
 
 // RunFetches reads the users that are not in memory from disk, so that the replica loops never block on a file (rule
@@ -75,6 +77,10 @@ func RunFetches(node *bus.Node, loops *bus.Replicas, fetches <-chan []bus.Fetch,
 		}
 
 		startReads(node, loops, r)
+		for _, e := range r.rejected {
+			rejectFetch(e)
+		}
+		r.rejected = nil
 
 		r.pool.Waiting = len(r.queue)
 		r.pool.Busy, r.pool.Oldest = readsInFlight(r.startedAt)
@@ -91,7 +97,7 @@ func admitReads(r *reads, batch []bus.Fetch, now int64) {
 			r.queue = append(r.queue, fetch)
 			r.pool.Waiting++
 		} else {
-			rejectFetch(fetch.Event)
+			r.rejected = append(r.rejected, fetch.Event)
 		}
 	}
 }
@@ -102,7 +108,7 @@ func rejectExpired(r *reads, now int64) {
 	kept := r.queue[:0]
 	for _, fetch := range r.queue {
 		if now > fetch.Deadline {
-			rejectFetch(fetch.Event)
+			r.rejected = append(r.rejected, fetch.Event)
 		} else {
 			kept = append(kept, fetch)
 		}
@@ -125,7 +131,7 @@ func startReads(node *bus.Node, loops *bus.Replicas, r *reads) {
 		r.queue = r.queue[1:]
 
 		if now := host.Clock(); now > fetch.Deadline {
-			rejectFetch(fetch.Event)
+			r.rejected = append(r.rejected, fetch.Event)
 		} else {
 			r.startedAt[slot] = now
 			go fetchUser(node, loops, fetch, slot, r.done)

@@ -80,7 +80,8 @@ func wipeAroundSuffix(db store.DB, log wal.Log, s int) (_ wal.Log, err error) {
 				return log, err
 			}
 		}
-		if log, err = store.Commit(db, log, part); err != nil {
+		log, err = store.Commit(db, log, part)
+		if err != nil {
 			return log, err
 		}
 	}
