@@ -13,7 +13,17 @@ import (
 )
 
 // profile is the part of the attributes that users may edit.
-type profile struct{ City, Theme string }
+type profile struct {
+	City  string `json:"city"`
+	Theme string `json:"theme"`
+}
+
+// initialAttributes are the attributes of a new account.
+type initialAttributes struct {
+	profile
+	Password string   `json:"password"`
+	Failures [2]int64 `json:"failures"`
+}
 
 const (
 	minPassword = 8 // characters
@@ -44,8 +54,7 @@ func (s service) signUp(ctx context.Context, name, email, password string, p pro
 		return errLongText
 	}
 
-	attributes, err := json.Marshal(map[string]any{
-		"city": p.City, "theme": p.Theme, "password": hashPassword(password), "failures": failureCount(0)})
+	attributes, err := json.Marshal(initialAttributes{p, hashPassword(password), failureCount(0)})
 	if err != nil {
 		return err
 	}
