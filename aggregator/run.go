@@ -15,7 +15,6 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/forward"
-	"tandem/gateway/front"
 	shared "tandem/gateway/metrics"
 	"tandem/internal/proc"
 	"tandem/shard"
@@ -127,7 +126,7 @@ func restore(store snapshot.Store, saveEvery int, m metrics, log *slog.Logger) f
 
 // serve serves HTTP in the background, until the server is closed.
 func serve(listener net.Listener, routes http.Handler) *http.Server {
-	server := &http.Server{Handler: front.AllowHalfClose(routes), ReadHeaderTimeout: headerTimeout,
+	server := &http.Server{Handler: api.AllowHalfClose(routes), ReadHeaderTimeout: headerTimeout,
 		WriteTimeout: writeTimeout, IdleTimeout: idleTimeout}
 	go func() { _ = server.Serve(listener) }() // Serve retries after a temporary error, such as too many open files
 

@@ -19,7 +19,7 @@ var gatewayRows = map[string]row{
 		"gateway/front", "gateway/router", "gateway/admin", "gateway/forward", "internal/ndjson")},
 
 	"aggregator": {imports: with(gatewayBase, "gateway/api", "client/httpapi", "gateway/forward",
-		"gateway/front", "internal/kafka", "gateway/metrics", "aggregator/...")},
+		"internal/kafka", "gateway/metrics", "aggregator/...")},
 	"aggregator/fold": {pure: true, imports: []string{"shard", "shard/feed"}},
 	"aggregator/snapshot": {perPackage: "the aggregator's snapshots", imports: []string{"wire", "gateway/api",
 		"internal/kafka", "aggregator/fold", "internal/unpack"}},

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"tandem/gateway/api"
 	"tandem/gateway/metrics"
 	"tandem/internal/host"
 )
@@ -135,7 +136,7 @@ func Drain(draining chan<- struct{}, period time.Duration, first os.Signal, sign
 // NewHTTPServer returns a server with a timeout on everything that a client can make it wait for.
 func NewHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
 	return &http.Server{
-		Handler:           Linger(AllowHalfClose(handler)),
+		Handler:           Linger(api.AllowHalfClose(handler)),
 		ConnContext:       withConn,
 		ReadHeaderTimeout: readTimeout,
 		ReadTimeout:       readTimeout,

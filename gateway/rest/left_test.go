@@ -15,7 +15,6 @@ import (
 
 	"tandem/gateway/admission"
 	"tandem/gateway/api"
-	"tandem/gateway/front"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/router"
 	"tandem/internal/host"
@@ -151,7 +150,7 @@ func TestAHalfClosedRequestGetsItsTimeAndBlamesNobody(t *testing.T) {
 					!strings.Contains(body, "the client had closed its side") {
 					t.Errorf("got %s", body)
 				}
-				if took := time.Since(began); took < front.HalfCloseGrace/2 { // the kernel's clock is coarse
+				if took := time.Since(began); took < api.HalfCloseGrace/2 { // the kernel's clock is coarse
 					t.Errorf("gave up after %v", took)
 				}
 
