@@ -8,9 +8,11 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -32,7 +34,10 @@ func TestMain(m *testing.M) {
 	if names := selectedTests(); len(names) > 1 && testFlag("bench")+testFlag("fuzz") == "" {
 		err = runApart(names)
 	} else {
-		err = runChild(os.Stdout)
+		// Fuzzing ends only on a signal, so the child must get the one that this process is sent.
+		stops := make(chan os.Signal, 1)
+		signal.Notify(stops, os.Interrupt, syscall.SIGTERM)
+		err = runChild(os.Stdout, stops)
 	}
 	if err != nil {
 		fmt.Println(err)
@@ -66,7 +71,7 @@ func runApart(names []string) error {
 		go func() {
 			slots <- struct{}{}
 			var output bytes.Buffer
-			err := runChild(&output, "-test.skip="+skip)
+			err := runChild(&output, nil, "-test.skip="+skip)
 			if err != nil || testing.Verbose() {
 				fmt.Print(output.String())
 			}
@@ -86,8 +91,9 @@ func runApart(names []string) error {
 	return errors.Join(failures...)
 }
 
-// runChild runs this binary with more flags, and then removes the temporary files that it has left.
-func runChild(output io.Writer, flags ...string) error {
+// runChild runs this binary with more flags, passes signals on to it, and then removes the temporary files that it has
+// left.
+func runChild(output io.Writer, signals <-chan os.Signal, flags ...string) error {
 	dir, err := os.MkdirTemp("", "tandem")
 	if err != nil {
 		return err
@@ -97,5 +103,18 @@ func runChild(output io.Writer, flags ...string) error {
 	child := exec.Command(os.Args[0], slices.Concat(os.Args[1:], flags)...)
 	child.Env = append(os.Environ(), childVariable+"=1", "TMPDIR="+dir)
 	child.Stdout, child.Stderr = output, output
-	return child.Run()
+	if err := child.Start(); err != nil {
+		return err
+	}
+
+	exited := make(chan error)
+	go func() { exited <- child.Wait() }()
+	for {
+		select {
+		case s := <-signals:
+			_ = child.Process.Signal(s) // fails if the child has just exited
+		case err := <-exited:
+			return err
+		}
+	}
 }
