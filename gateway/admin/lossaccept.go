@@ -133,7 +133,8 @@ func whyNotYet(survey CopySurvey, store *spare.Store, all, requested []LossRepor
 	for _, v := range all {
 		wouldLead := v.choice.Best == store && (v.choice.PromoteFirst || v.choice.Displaces)
 		accepted := slices.ContainsFunc(requested, func(r LossReport) bool {
-			return r.Shard == v.Shard && (r.Accepted || (r.Acceptable && v.choice.Displaces))
+			acceptedByReturn := r.Acceptable && v.choice.Displaces
+			return r.Shard == v.Shard && (r.Accepted || acceptedByReturn)
 		})
 		if wouldLead && !accepted {
 			return fmt.Sprintf("its store would also lead shard %d, so accept both losses in one command", v.Shard)

@@ -41,7 +41,8 @@ func GroupChanges(history []ViewChange) []api.ViewChanges {
 	for _, c := range slices.Backward(history) {
 		reason := shard.ViewChangeNames[c.Change]
 		i := slices.IndexFunc(groups, func(g api.ViewChanges) bool {
-			return g.Reason == reason && g.Leader == c.Leader && g.Backup == c.Backup && g.At.Sub(c.At) < groupWindow
+			samePair := g.Leader == c.Leader && g.Backup == c.Backup
+			return g.Reason == reason && samePair && g.At.Sub(c.At) < groupWindow
 		})
 		if i < 0 {
 			i = len(groups)
