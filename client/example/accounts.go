@@ -67,7 +67,7 @@ func (s service) signUp(ctx context.Context, name, email, password string, p pro
 }
 
 // updateProfile saves a form, unless the profile has changed since the form showed it. It compares the values, because
-// any login, even a stranger's failed one, changes the ETag.
+// any login, even someone else's failed one, changes the ETag.
 func (s service) updateProfile(ctx context.Context, token string, shown, edited profile) error {
 	if max(len(edited.City), len(edited.Theme)) > maxText {
 		return errLongText

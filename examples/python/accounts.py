@@ -113,7 +113,7 @@ class Accounts:
     def rename(self, token: str, shown: str, name: str) -> bool:
         """Saves a form, unless the name has changed since the form showed it.
 
-        It compares values because any login, even a stranger's failed one, changes the ETag.
+        It compares values because any login, even someone else's failed one, changes the ETag.
         """
         user = self.update_in_session(token, lambda user: {"name": name} if user["name"] == shown else None)
         return user is not None and user["name"] == name

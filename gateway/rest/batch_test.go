@@ -326,10 +326,10 @@ func TestLongLinesCostMore(t *testing.T) {
 		}
 		want := len(r.nodes) * admit.LinesPerNode / 8
 		if len(asked) > want {
-			t.Errorf("%d lines were under way at once, expected %d", len(asked), want)
+			t.Errorf("%d lines were in flight at once, expected %d", len(asked), want)
 		}
 		if len(asked) <= want-len(r.nodes)*maxWaveCost/8 {
-			return fmt.Errorf("only %d lines were under way at once, expected %d", len(asked), want)
+			return fmt.Errorf("only %d lines were in flight at once, expected %d", len(asked), want)
 		}
 		return nil
 	})
