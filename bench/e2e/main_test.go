@@ -51,7 +51,7 @@ done; rm -rf "$1"`
 // smokeTests are the tests that run unless -run selects others, because all together take longer than the default
 // timeout of "go test". "make e2e" runs them all.
 const smokeTests = "^(TestUsersThroughREST|TestARunOnAClusterOfItsOwn|TestSettingsPage|TestARightServerPasses|" +
-	"TestWrongAnswersAreFound)$"
+	"TestWrongAnswersAreFound|TestUpgradePage)$"
 
 func TestMain(m *testing.M) {
 	if address := os.Getenv(trickleVariable); address != "" {
