@@ -37,14 +37,19 @@ func TestSavedFormat9KeepsFieldIndexes(t *testing.T) {
 
 func TestSavedBackupRestoresFieldIndexes(t *testing.T) {
 	t.Parallel()
-	saved, _ := unpackSaved(t, 9)
-	lists := (&testCluster{plan: saved}).savedResponses(t, "restored.json")
+	for format, backup := range map[int]string{9: "backup-format-3-cabe7a33", 10: "backup-format-3-1fc2b949"} {
+		t.Run(backup, func(t *testing.T) {
+			t.Parallel()
+			saved, _ := unpackSaved(t, format)
+			lists := (&testCluster{plan: saved}).savedResponses(t, "restored.json")
 
-	plan := planTest(t, 3)
-	plan.Shards = saved.Shards // a list without an order goes by shard
-	c := startPlan(t, plan)
-	c.mustTandem("restore", "../testdata/saved/backup-format-3-cabe7a33")
-	c.servesFromIndexes(t, lists)
+			plan := planTest(t, 3)
+			plan.Shards = saved.Shards // a list without an order goes by shard
+			c := startPlan(t, plan)
+			c.mustTandem("restore", "../testdata/saved/"+backup)
+			c.servesFromIndexes(t, lists)
+		})
+	}
 }
 
 // servesFromIndexes checks that the replicas' indexes match their users, and then is hasLists for queries that an

@@ -40,7 +40,7 @@ type savedUser struct {
 
 // savedLayouts has the size of each saved cluster, by data format. It is never modified.
 var savedLayouts = map[int]shard.Layout{2: {Nodes: 3, Shards: 6}, 5: {Nodes: 3, Shards: 6}, 6: {Nodes: 4, Shards: 10},
-	7: {Nodes: 3, Shards: 6}, 8: {Nodes: 3, Shards: 6}, 9: {Nodes: 3, Shards: 6}}
+	7: {Nodes: 3, Shards: 6}, 8: {Nodes: 3, Shards: 6}, 9: {Nodes: 3, Shards: 6}, 10: {Nodes: 3, Shards: 6}}
 
 // unpackSaved unpacks the saved cluster of a data format, and returns a plan that starts it, and its users by id.
 func unpackSaved(t *testing.T, format int) (dev.Plan, map[string]savedUser) {
