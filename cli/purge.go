@@ -41,7 +41,7 @@ func (purgeFlags) Help() string {
 	return "Removes deleted users, and earlier values of changed ones, from the files of all nodes. It waits for the " +
 		"result, usually for 20 s or more, and reports on each node. Exit code: 0 all nodes purged, 1 a node is not " +
 		"purged, 2 all nodes purged, but the data may remain in retained events or in the listed paths, such as " +
-		"set-aside stores (delete them when no longer needed), 3 the gateway cannot be queried."
+		"set-aside stores and dropped copies that are still needed, 3 the gateway cannot be queried."
 }
 
 // Run runs "tandem purge".
@@ -130,7 +130,7 @@ func printPurge(out io.Writer, result api.ClusterPurge) {
 			details = append(details, n.Detail)
 		}
 		if len(n.NotCovered) > 0 {
-			details = append(details, "not covered by purges, remove by hand: "+strings.Join(n.NotCovered, ", "))
+			details = append(details, "not covered, so deleted users may remain in: "+strings.Join(n.NotCovered, ", "))
 		}
 		fmt.Fprintf(table, "%s\t%s\t%s\n", n.Name, n.State, strings.Join(details, "; "))
 	}

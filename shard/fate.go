@@ -13,7 +13,7 @@ type Stake struct {
 	InTheWay bool
 
 	Dropped bool // the cluster has given it up already, so only its files are at stake
-	Proof   bool // it has acknowledged writes that the cluster has lost, and no operator has accepted that (rule R95)
+	Proof   bool // it has writes that the cluster has lost, whether or not that loss was accepted (rule R95)
 	Expired bool // it has been aside for AsideFor, or an operator has asked for a purge
 	NoRoom  bool // the disk is short of room
 }
@@ -32,7 +32,7 @@ const (
 const enoughCopies = 2
 
 // FateOf decides whether a copy may go (rule R74). A node asks before it gives up a replica or a suffix, and again
-// before it deletes files that were to be set aside. Whole stores are not judged here: only an empty one is deleted.
+// before it deletes files that it has set aside. Whole stores are not judged here: only an empty one is deleted.
 //
 // The order of the cases matters: each one overrides all those below it.
 func FateOf(s Stake) Fate {
@@ -53,9 +53,12 @@ func FateOf(s Stake) Fate {
 		// They are the only trace of lost writes, so they outlast both their time and a shortage of room.
 		return SetAside
 
-	case s.Expired, s.NoRoom:
-		// Any other files are only a precaution. That must neither fill the disk nor keep deleted users beyond
-		// --purge-within.
+	case s.Expired && s.Better >= enoughCopies:
+		// Beside enough better copies they are only a precaution, which must not keep deleted users beyond --purge-within.
+		return Erase
+
+	case s.NoRoom && s.Better > 0:
+		// On a short disk one better copy is enough, because the files may block the repair that makes the second.
 		return Erase
 
 	case s.Dropped, s.Unmatched, s.Better == 0:

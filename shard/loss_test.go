@@ -16,11 +16,15 @@ func TestFateOf(t *testing.T) {
 		{Better: 1, InTheWay: true, Unmatched: true}: SetAside,
 		{NoRoom: true}:                               Keep,
 		{Dropped: true}:                              SetAside,
-		{Dropped: true, Expired: true}:               Erase,
-		{Dropped: true, NoRoom: true}:                Erase,
-		{Dropped: true, Proof: true, Expired: true}:  SetAside,
-		{Dropped: true, Proof: true, NoRoom: true}:   SetAside,
 		{InTheWay: true}:                             SetAside,
+		{InTheWay: true, NoRoom: true}:               SetAside,
+
+		{Dropped: true, Better: 2}:                                           SetAside,
+		{Dropped: true, Better: 2, Expired: true}:                            Erase,
+		{Dropped: true, Better: 1, Expired: true}:                            SetAside,
+		{Dropped: true, Better: 1, NoRoom: true}:                             Erase,
+		{Dropped: true, Expired: true, NoRoom: true}:                         SetAside,
+		{Dropped: true, Better: 2, Proof: true, Expired: true, NoRoom: true}: SetAside,
 	} {
 		if got := FateOf(stake); got != want {
 			t.Errorf("%+v: got fate %d, want %d", stake, got, want)

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -85,9 +86,13 @@ func TestAcceptLossGivesUpAStoppedLeaderOnlyByForce(t *testing.T) {
 	c.awaitAdvice("DEGRADED", "`tandem nodes replace db-0 ")
 
 	c.relaunch(0) // it returns after all
-	c.awaitHealthyWith(append(early, c.usersOf(late, 1, 2)...))
-	c.awaitAdvice("db-0 keeps dropped copies (2)")
-	c.acceptLoss(0, "--dry-run", "db-0 keeps dropped copies")
+	c.awaitAdvice("DEGRADED", "shard 0 has lost acknowledged writes", "shard 3 has lost acknowledged writes")
+	c.settle()
+	c.checkAllUsers(t, slices.Concat(early, c.usersOf(late, 1, 2)))
+
+	c.tandemSays(2, []string{"purge"}, "has writes that shard 3 has lost", "`tandem-node forget '")
+	c.rescueLostWrites()
+	c.awaitHealthyWith(append(early, late...))
 }
 
 func TestAcceptLossNamesTheOfflineCommandIfSalvagingLosesLeast(t *testing.T) {

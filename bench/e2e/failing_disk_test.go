@@ -81,11 +81,14 @@ func TestStatusExplainsAStartOnAFullDisk(t *testing.T) {
 	users := createMany(t, c, 0, 20)
 
 	c.kill(0)
+	dropped := filepath.Join(c.dataDirs()[0], "dropped-20260102T150405.000Z-leftover-shard-01")
+	succeed(t, os.Mkdir(dropped, 0o700)) // no leader can be asked about it before the start, so it must stay
 	c.plan.Wraps[0] = append(c.plan.Wraps[0], fmt.Sprint(cluster.DiskSizeVariable, "=", diskMiB))
 	succeed(t, cluster.TakeSpace(control, diskMiB<<20))
 	c.relaunch(0)
 
-	words := []string{"db-0 is suspect", readiness.StartRetried, "no space left", "keep the data directory"}
+	words := []string{"db-0 is suspect", readiness.StartRetried, "no space left", "keep the data directory",
+		"`tandem-node export '" + dropped + "' FILE`", "`tandem-node forget '" + dropped + "'`"}
 	c.awaitAdvice(words...)
 	for range 10 { // spans several retries
 		if _, text := runGatewayStatus(t, c.plan.HTTP); !containsAll(text, words) || strings.Contains(text, "empty") {

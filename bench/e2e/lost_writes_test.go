@@ -66,14 +66,20 @@ func TestAReturningLeaderProvesALossUntilAnOperatorDecides(t *testing.T) {
 	c.kill(0)
 	c.start(0)
 	c.settle()
+	c.rescueLostWrites()
+	c.awaitHealthyWith(users)
+}
+
+// rescueLostWrites follows the status's advice for each dropped copy that has lost writes.
+func (c *testCluster) rescueLostWrites() {
+	c.t.Helper()
 	copies, _ := filepath.Glob(filepath.Join(c.plan.Dir, "db-*", "dropped-*-lost-writes-*"))
 
 	for _, dir := range copies {
 		c.awaitAdvice("DEGRADED", "`tandem-node export '"+dir+"' FILE`", "`tandem-node forget '"+dir+"'`")
-		file := filepath.Join(t.TempDir(), "users.ndjson")
-		nodeCommand(t, []string{"export", dir, file}, 0, "wrote")
+		file := filepath.Join(c.t.TempDir(), "users.ndjson")
+		nodeCommand(c.t, []string{"export", dir, file}, 0, "wrote")
 		c.mustTandem("import", file, "--on-conflict", "skip")
-		nodeCommand(t, []string{"forget", dir}, 0, "deleted")
+		nodeCommand(c.t, []string{"forget", dir}, 0, "deleted")
 	}
-	c.awaitHealthyWith(users)
 }

@@ -17,7 +17,7 @@ var sharedRows = map[string]row{
 
 	"wire":              {},
 	"internal/textfile": {},
-	"wire/textapi":      {imports: []string{"shard", "shard/readiness"}},
+	"wire/textapi":      {imports: []string{"shard", "shard/readiness", "internal/shell"}},
 	"internal/host":     {},
 	"internal/proc":     {imports: []string{"internal/host", "internal/textfile", "internal/ndjson"}},
 	"wire/certs":        {imports: []string{"internal/host", "internal/textfile", "shard"}},

@@ -32,6 +32,7 @@ var (
 	quoted       = regexp.MustCompile("(?:stop (db-\\d+|all nodes), (?:and )?run )?`((?:tandem|\\S*node) [^`]+)`")
 	shardList    = regexp.MustCompile(`shards \[([\d ]+)\] are corrupt`)
 	exportFirst  = regexp.MustCompile("store of (db-\\d+) that cannot return.*?(stop it, )?run `(\\S*node export [^`]+)`")
+	lostWrites   = regexp.MustCompile("`tandem-node forget '([^`]+)'`")
 	asksForSpace = regexp.MustCompile(`[Ff]ree (up )?space|how full|slow or full|cannot store`)
 	lastResort   = regexp.MustCompile(`only if that is gone for good|if you cannot wait for that`)
 	conditional  = regexp.MustCompile(`\b[Ii]f\b`)
@@ -52,6 +53,10 @@ func readStatus(d *drill, o api.Overview) (remedies []remedy) {
 
 	for _, f := range findings {
 		why := f.What + "\n\tto do: " + f.Action
+		// A copy with lost writes is not imported, because that would hide a loss which no dry run has announced.
+		if match := lostWrites.FindStringSubmatch(f.Action); match != nil {
+			remedies = append(remedies, remedy{why, beforeHarmless, []step{typed("tandem-node forget "+match[1], "", 0)}})
+		}
 		if conditionsHold(d, o, f.Action) {
 			for _, steps := range readCommands(d, o, f) {
 				remedies = append(remedies, remedy{why, beforeLoss, append(readExport(f.Action), steps...)})

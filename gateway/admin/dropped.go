@@ -31,12 +31,12 @@ func lostWriteFindings(status textapi.Status) (findings []api.Finding) {
 			continue
 		}
 
-		what := fmt.Sprintf("shard %d has lost acknowledged writes, because it continued from an outdated copy; %s "+
-			"keeps them in %s", c.Shard, status.Node, c.Path)
+		what := fmt.Sprintf("shard %d has lost acknowledged writes, because it continued from an outdated or salvaged "+
+			"copy; %s keeps them in %s", c.Shard, status.Node, c.Path)
 		action := fmt.Sprintf("on %s, run `tandem-node export %s FILE`; review the file, bring missing users "+
 			"back with `tandem import FILE --on-conflict skip`, and repeat lost updates and deletes; then run "+
-			"`tandem-node forget %[2]s`",
-			status.Node, shell.Quote(c.Path))
+			"`tandem-node forget %[2]s`. Until then the copy takes %d KiB, and no purge erases its deleted users",
+			status.Node, shell.Quote(c.Path), c.Bytes>>10)
 		findings = append(findings, degraded(what, action))
 	}
 
@@ -72,7 +72,7 @@ func leftoverNotes(status textapi.Status, lost []api.LostShard) (notes []string)
 // formerStoreHints names the stores that a node has set aside, because nothing else shows that one was replaced.
 // atRisk says whether isAtRisk holds for any shard.
 func formerStoreHints(status textapi.Status, atRisk bool) (hints []string) {
-	action := "delete %s once the cluster is healthy and no user is missing"
+	action := "keep %s until the cluster is healthy and no user is missing"
 	if atRisk {
 		action = "keep %s, because not every shard is served from two replicas in sync"
 	}
@@ -128,7 +128,36 @@ func droppedCopyHints(status textapi.Status) []string {
 		return nil
 	}
 
-	return []string{fmt.Sprintf("%s keeps dropped copies (%d), the oldest in %s for %d more minutes: after a loss, "+
+	oldest := copies[0]
+	stays := fmt.Sprintf("for %d more minutes", oldest.SecondsLeft/60)
+	if oldest.Needed {
+		stays = fmt.Sprintf("at least until shard %d is served from two replicas in sync", oldest.Shard)
+	}
+
+	return []string{fmt.Sprintf("%s keeps dropped copies (%d), the oldest in %s %s: after a loss, "+
 		"bring their users back with `tandem-node export DIR FILE` and `tandem import FILE --on-conflict skip`",
-		status.Node, len(copies), copies[0].Path, copies[0].SecondsLeft/60)}
+		status.Node, len(copies), oldest.Path, stays)}
+}
+
+// overdueCopyHints names the dropped copies that a node would have erased by now, for a short disk or because their
+// time has ended, if the cluster could do without them. Those with lost writes have findings instead.
+func overdueCopyHints(status textapi.Status) (hints []string) {
+	shortOfRoom := status.Room != nil && *status.Room < 0
+
+	for _, c := range status.SetAside {
+		var harm string
+		switch {
+		case !c.Needed || c.LostWrites:
+			continue
+		case shortOfRoom:
+			harm = fmt.Sprintf("is short of room, and cannot free %d KiB", c.Bytes>>10)
+		case c.SecondsLeft == 0:
+			harm = "may keep deleted users that were to be purged"
+		default:
+			continue
+		}
+		hints = append(hints, status.Node+" "+harm+", because "+textapi.WhyKept(c.Path, c.Shard, false))
+	}
+
+	return hints
 }

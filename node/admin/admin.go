@@ -95,6 +95,8 @@ var commands = []command{
 	// Accepting a loss.
 	{name: "COPIES", usage: "COPIES", who: anyRole, when: onceStarted, long: true, run: handleCopies,
 		help: "the position, users and health of whatever this node has of each shard"},
+	{name: "JUDGE", usage: judgeUsage, args: 3, who: debugRole, when: onceStarted, run: handleJudge,
+		help: "whether this node serves a shard as its leader, and has lost writes of a copy that ends at a position"},
 	{name: "PROMOTE", usage: promoteUsage, args: 3, who: gatewayRole, when: onceStarted, tool: "tandem accept-loss",
 		run:  handlePromote,
 		help: "lets a copy lead although it lacks writes; \"tandem accept-loss\" finds the best one first"},

@@ -19,7 +19,7 @@ func handleRejoin(wiring *bus.Wiring, _ []string) any {
 	}
 
 	if names, _ := store.ListDir(wiring.Config.Data); !store.CanSetAside(names) { // the restart would fail
-		return ErrorResponse{"too many stores were set aside in " + wiring.Config.Data, "their removal"}
+		return ErrorResponse{"too many stores were set aside in " + wiring.Config.Data, "that they are moved out of it"}
 	}
 
 	// The reason decides the store's fate: an emptied store is deleted, and any other is only set aside.

@@ -13,6 +13,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/readiness"
+	"tandem/shard/replica"
 	"tandem/wire/certs"
 	"tandem/wire/textapi"
 )
@@ -197,8 +198,13 @@ func addMembership(s *textapi.Status, wiring *bus.Wiring, views *bus.ViewsReport
 func addStoredData(s *textapi.Status, wiring *bus.Wiring) {
 	s.Purge = new(bus.QueryPurgeStatus(&wiring.Storage))
 	s.FormerStores = *wiring.FormerStores.Load()
-	for _, aside := range *wiring.Aside.Load() {
-		s.SetAside = append(s.SetAside, textapi.AsideCopy(aside))
+	for _, c := range *wiring.Aside.Load() {
+		aside := textapi.AsideCopy{Path: c.Path, Shard: c.Shard, Bytes: c.Bytes, Leftover: c.Kind == replica.Leftover,
+			LostWrites: c.Kind == replica.Proof, Needed: c.Needed}
+		if !aside.LostWrites {
+			aside.SecondsLeft = int64(c.Left / time.Second)
+		}
+		s.SetAside = append(s.SetAside, aside)
 	}
 
 	if wiring.Retention.For > 0 {

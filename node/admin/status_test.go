@@ -14,6 +14,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/lease"
+	"tandem/shard/replica"
 	"tandem/shard/space"
 	"tandem/shard/views"
 	"tandem/wire/certs"
@@ -79,8 +80,8 @@ func startWithEverySection(t *testing.T, w *bus.Wiring) {
 	w.Standstill.Store(&lease.Leap{At: host.Clock(), By: int64(400 * time.Millisecond)})
 	w.FormerStores.Store(&[]string{"/data/former"})
 	w.Aside.Store(&[]store.AsideCopy{
-		{Path: "/data/leftover", Shard: 1, Bytes: 10, SecondsLeft: 60, Leftover: true},
-		{Path: "/data/lost", Shard: 2, Bytes: 20, LostWrites: true},
+		{Path: "/data/leftover", Shard: 1, Bytes: 10, Left: time.Minute, Kind: replica.Leftover},
+		{Path: "/data/lost", Shard: 2, Bytes: 20, Left: time.Minute, Kind: replica.Proof, Needed: true},
 	})
 	w.Healing.Store(&[]textapi.Healing{{Node: "db-1", State: textapi.HealingPending, Seconds: 5}})
 	w.Pressed.Store(&[]int{3})

@@ -69,7 +69,7 @@ func queryNode(wiring *bus.Wiring, slot shard.Slot, report *nodeReport, done fun
 	defer done()
 
 	if slot.Name != wiring.Config.Name {
-		report.status, report.err = bus.QueryPeer(wiring, slot, &report.replicas)
+		report.status, report.err = bus.QueryPeer(wiring, slot, bus.PeerQuery{Command: "SHARDS", Response: &report.replicas})
 		return
 	}
 

@@ -14,6 +14,8 @@ type Purges struct {
 	// Retire tells the pruning loop not to reuse the file of any existing WAL segment; see SealWAL.
 	Retire chan chan<- error
 	Seal   chan chan<- uint64 // tells the WAL loop to close its current segment; see SealWAL
+	// Copies has the paths of the dropped copies whose time a requested purge has ended, for the pruning loop.
+	Copies *atomic.Pointer[[]string]
 }
 
 // NewPurges creates the channels for purges.
@@ -23,6 +25,7 @@ func NewPurges() Purges {
 		Status:   published(&textapi.PurgeStatus{}),
 		Retire:   make(chan chan<- error),
 		Seal:     make(chan chan<- uint64),
+		Copies:   published(new([]string)),
 	}
 }
 
@@ -36,7 +39,7 @@ type PurgeRequest struct {
 // PurgeReport is the response to PURGE.
 type PurgeReport struct {
 	State      string   `json:"state"`
-	Detail     string   `json:"detail,omitempty"`     // the current step, or why it failed
+	Detail     string   `json:"detail,omitempty"`     // the current step, or why it failed or has kept copies
 	NotCovered []string `json:"notCovered,omitempty"` // data that purges skip, and that may contain deleted users
 }
 

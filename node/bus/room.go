@@ -21,7 +21,7 @@ func Room(db store.DB, reclaimable Reclaimable) int64 {
 // RoomOf is like Room, given the free and the total bytes of the disk.
 func RoomOf(reclaimable Reclaimable, free, total uint64) int64 {
 	for _, c := range *reclaimable.aside.Load() {
-		if !c.LostWrites {
+		if c.Yields {
 			free += uint64(c.Bytes)
 		}
 	}

@@ -59,8 +59,10 @@ type Storage struct {
 	OptionalWAL *atomic.Pointer[uint64]
 	// SurplusWAL has the bytes of the spare and of the overdue segments, which a new segment can free after a flush.
 	SurplusWAL *atomic.Pointer[int64]
-	// Aside lists the copies that are set aside, which the loop gives up even sooner, unless they have lost writes.
+	// Aside lists the copies that are set aside, which the loop gives up even sooner, if it may.
 	Aside *atomic.Pointer[[]store.AsideCopy]
+	// Answers has what their shards' leaders have last said of them, by path.
+	Answers *atomic.Pointer[map[string]replica.LeaderAnswer]
 	// FormerStores has the paths of the whole stores that are set aside, which only an operator deletes.
 	FormerStores *atomic.Pointer[[]string]
 	Reclaimable  Reclaimable
@@ -110,6 +112,7 @@ func newStorage(shards int) Storage {
 		OptionalWAL:    published(new(uint64)),
 		SurplusWAL:     published(new(int64)),
 		Aside:          published(new([]store.AsideCopy)),
+		Answers:        published(&map[string]replica.LeaderAnswer{}),
 		FormerStores:   published(new([]string)),
 		Waited:         make(chan struct{}, 1),
 		Flushing:       make(chan struct{}, 1),

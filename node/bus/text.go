@@ -16,8 +16,14 @@ const textTimeout = time.Second
 
 var errNotPeer = errors.New("the process at its address is not that member of the cluster")
 
-// QueryPeer returns a peer's response to STATUS. Unless shards is nil, it also decodes the response to SHARDS into it.
-func QueryPeer(wiring *Wiring, slot shard.Slot, shards any) (textapi.Status, error) {
+// PeerQuery is a text command, and the value into which its response is decoded.
+type PeerQuery struct {
+	Command  string
+	Response any
+}
+
+// QueryPeer returns a peer's response to STATUS. If that shows the expected member, it also runs the further queries.
+func QueryPeer(wiring *Wiring, slot shard.Slot, further ...PeerQuery) (textapi.Status, error) {
 	route := peer.RouteTo(wiring.Book, slot)
 	timeout := textTimeout + Allow(ReadOnly(wiring.Leases.Lag), 1, 0)
 	conn := peer.Reach(route.Names, timeout, slot.Name, wiring.Certs)
@@ -44,10 +50,16 @@ func QueryPeer(wiring *Wiring, slot shard.Slot, shards any) (textapi.Status, err
 		peer.RouteFailed(wiring.Book, route)
 		return textapi.Status{}, errNotPeer
 	}
-	if malformed != nil || shards == nil {
+	if malformed != nil {
 		return status, malformed
 	}
 
-	_, _ = io.WriteString(conn.Raw, "SHARDS\n")
-	return status, lines.Decode(shards)
+	for _, query := range further {
+		_, _ = io.WriteString(conn.Raw, query.Command+"\n")
+		if err := lines.Decode(query.Response); err != nil {
+			return status, err
+		}
+	}
+
+	return status, nil
 }

@@ -1,9 +1,12 @@
 package disk
 
 import (
+	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
@@ -14,6 +17,8 @@ import (
 // asideWiring is what pruneAside uses. Both the pruning loop and a change of a column family call that.
 type asideWiring struct {
 	Ages         bus.Latest[shard.Ages]
+	Answers      bus.Latest[map[string]replica.LeaderAnswer]
+	Purged       bus.Latest[[]string]
 	Aside        *atomic.Pointer[[]store.AsideCopy]
 	FormerStores *atomic.Pointer[[]string]
 }
@@ -21,25 +26,42 @@ type asideWiring struct {
 func wireAside(w *bus.Wiring) asideWiring {
 	return asideWiring{
 		Ages:         bus.ReadOnly(w.Ages),
+		Answers:      bus.ReadOnly(w.Answers),
+		Purged:       bus.ReadOnly(w.Purges.Copies),
 		Aside:        w.Aside,
 		FormerStores: w.FormerStores,
 	}
 }
 
-// pruneAside removes the copies that have been set aside for long enough, or whose room is needed, and publishes the
-// others.
+// pruneAside removes the dropped copies whose time has ended or whose room is needed, if the cluster can do without
+// them, and publishes the others.
 func pruneAside(node *bus.Node, db store.DB, wiring asideWiring) {
-	keepFor := shard.AsideFor(int64(node.Config.PurgeWithin))
-	shortfall := space.MaxSegmentBytes - space.Room(store.DiskSpace(db))
+	pruning := store.AsidePruning{
+		Answers:   *wiring.Answers.Load(),
+		Clock:     host.Clock,
+		Ages:      *wiring.Ages.Load(),
+		KeepFor:   shard.AsideFor(int64(node.Config.PurgeWithin)),
+		Purged:    *wiring.Purged.Load(),
+		Shortfall: space.MaxSegmentBytes - space.Room(store.DiskSpace(db)),
+	}
 
-	kept, removed, err := store.PruneAsideCopies(node.Config.Data, *wiring.Ages.Load(), keepFor, shortfall)
-	wiring.Aside.Store(&kept)
+	copies, listErr := store.AsideCopies(node.Config.Data)
+	kept, removed, err := store.PruneAsideCopies(copies, pruning)
+	known := *wiring.Aside.Swap(&kept)
 	stores, _ := store.AsideStores(node.Config.Data) // they only lead to a hint
 	wiring.FormerStores.Store(&stores)
-	if len(removed) > 0 {
-		node.Log.Info("removed copies that were set aside", "paths", removed, "shortOfRoom", shortfall > 0)
+
+	for _, c := range kept {
+		isKnown := slices.ContainsFunc(known, func(k store.AsideCopy) bool { return k.Path == c.Path })
+		if c.Kind == replica.Proof && !isKnown {
+			node.Log.Error(`the cluster has lost acknowledged writes; a copy with them is kept for "tandem-node export"`,
+				"shard", c.Shard, "path", c.Path)
+		}
 	}
-	if err != nil {
+	if len(removed) > 0 {
+		node.Log.Info("removed copies that were set aside", "paths", removed, "shortOfRoom", pruning.Shortfall > 0)
+	}
+	if err := errors.Join(listErr, err); err != nil {
 		node.Log.Warn("removing copies that were set aside failed", "error", err)
 	}
 }
@@ -52,9 +74,7 @@ func logAside(node *bus.Node, part *store.Part, path string, err error) {
 	switch {
 	case err != nil:
 		log.Warn("a copy of a shard is dropped, and cannot be set aside", "error", err)
-	case part.AsideKind == replica.Proof:
-		log.Error(`the cluster has lost acknowledged writes; a copy with them is kept for "tandem-node export"`,
-			"path", path)
+	case part.AsideKind == replica.Proof: // pruneAside reports it
 	case part.AsideKind == replica.Leftover:
 		log.Info("a leftover copy of a shard is set aside", "path", path, "for", keepFor)
 	default:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -255,7 +256,7 @@ func TestLostWritesAreDroppedOnlyOnceTheyAreSetAside(t *testing.T) {
 	}
 	w.Disk <- []store.Part{part}
 	awaitReports(t, stored, 1)
-	if aside := *w.Aside.Load(); len(aside) != 1 || !aside[0].LostWrites {
+	if aside := *w.Aside.Load(); len(aside) != 1 || aside[0].Kind != replica.Proof {
 		t.Errorf("got the dropped copies %+v, want one with lost writes", aside)
 	}
 	if got, want := bus.RoomOf(w.Reclaimable, 1<<30, 1<<31), space.Room(1<<30, 1<<31); got != want {
@@ -275,12 +276,45 @@ func TestACopyIsSetAsideBeforeItIsWiped(t *testing.T) {
 	if len(copies) != 1 {
 		t.Fatalf("got the dropped copies %+v, want one", copies)
 	}
-	kept, err := store.OpenAsideCopy(copies[0].Path)
+	kept, err := store.OpenAsideCopy(copies[0].Path, t.TempDir())
 	defer store.CloseStopped(kept)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if !hasWrite(t, kept.DB, 0, 9) || hasWrite(t, w.DB, 0, 9) {
 		t.Error("want the write in the dropped copy, and only there")
+	}
+}
+
+// A replica that is corrupt at a start knows only an epoch, which says nothing about a loss before that start.
+func TestTheEndOfAnUnreadCopyComesFromItsFiles(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	stored := startDisk(t, w)
+	entries := nodetest.Log(0, 1, 5, 1)
+	aside := store.Part{Change: store.FlushCopy, AtOnce: true, Aside: true, AsideEnd: shard.Position{Epoch: 99}}
+	w.Disk <- []store.Part{store.EntriesPart(nodetest.EmptyCopy(w.DB, 0), entries, true, 1), aside}
+	awaitReports(t, stored, 2)
+
+	want := shard.Position{Epoch: entries[4].Epoch, LSN: 5}
+	if copies := *w.Aside.Load(); len(copies) != 1 || copies[0].End != want {
+		t.Errorf("got the dropped copies %+v, want one that ends at %v", copies, want)
+	}
+}
+
+func TestOnlyACopyThatWouldYieldCountsAsRoom(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	path, err := store.SetCopyAside(w.DB, 0, replica.Leftover, shard.Position{})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for better, counts := range []bool{false, true, true} {
+		answer := replica.LeaderAnswer{Verdict: replica.Verdict{Better: better}, Until: math.MaxInt64}
+		w.Answers.Store(&map[string]replica.LeaderAnswer{path: answer})
+		pruneAside(&w.Node, w.DB, wireAside(w))
+
+		if got := bus.RoomOf(w.Reclaimable, 1<<30, 1<<31) > space.Room(1<<30, 1<<31); got != counts {
+			t.Errorf("with %d better copies: got %t, want %t", better, got, counts)
+		}
 	}
 }

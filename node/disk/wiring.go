@@ -34,8 +34,7 @@ type WALWiring struct {
 	Restart        chan<- string
 	Synced         chan wal.SyncNote
 
-	SurplusWAL  bus.Latest[int64]
-	Reclaimable bus.Reclaimable
+	SurplusWAL bus.Latest[int64]
 	asideWiring
 }
 
@@ -61,7 +60,6 @@ func WireWAL(w *bus.Wiring) *WALWiring {
 		Restart:        w.Restart,
 		Synced:         w.Synced,
 		SurplusWAL:     bus.ReadOnly(w.SurplusWAL),
-		Reclaimable:    w.Reclaimable,
 		asideWiring:    wireAside(w),
 	}
 }

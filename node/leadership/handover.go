@@ -164,7 +164,7 @@ func watchOpening(wiring *bus.Wiring, peer int, slot shard.Slot, done <-chan str
 	for ended := false; !ended; ended = host.Await(done, links.MaxRedialDelay) {
 		var status textapi.Status
 		if !bus.Connected(wiring.Links, peer) {
-			status, _ = bus.QueryPeer(wiring, slot, nil) // a peer that does not respond is not opening
+			status, _ = bus.QueryPeer(wiring, slot) // a peer that does not respond is not opening
 		}
 		isStuck := status.Cause != nil && *status.Cause != ""
 		wiring.Replaying[peer].Store(new(status.Opening && !isStuck))

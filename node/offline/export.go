@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -53,7 +54,7 @@ func (c Export) Run(out io.Writer) error {
 		return errors.New("expected the name of a file to create, found -")
 	}
 
-	source, err := openSource(c.Dir)
+	source, err := openSource(c.Dir, filepath.Dir(c.File))
 	if err != nil {
 		return err
 	}
@@ -72,12 +73,17 @@ func (c Export) Run(out io.Writer) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// openSource opens a dropped copy, or a whole store that is not in use, without changing it.
-func openSource(dir string) (store.Stopped, error) {
+// openSource opens a dropped copy, or a whole store that is not in use, without changing it. A dropped copy may be
+// what has filled its disk, so it is opened in the directory elsewhere if its own has no room.
+func openSource(dir, elsewhere string) (store.Stopped, error) {
 	names, err := store.ListDir(dir)
 	switch {
 	case store.IsExtract(names):
-		dropped, err := store.OpenAsideCopy(dir)
+		dropped, err := store.OpenAsideCopy(dir, dir)
+		if store.IsDiskError(err) {
+			store.CloseStopped(dropped)
+			dropped, err = store.OpenAsideCopy(dir, elsewhere)
+		}
 		if err != nil {
 			store.CloseStopped(dropped)
 		}

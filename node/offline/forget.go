@@ -7,8 +7,9 @@ import (
 	"tandem/node/store"
 )
 
-const forgetHelp = "A dropped copy with acknowledged writes that the cluster has lost never expires, and degrades " +
-	"the status. This command deletes it for good, so run \"tandem-node export\" first. The node may be running."
+const forgetHelp = "A dropped copy stays while its shard is not served. One with writes that the cluster has lost " +
+	"never expires, and degrades the status. This command deletes a copy for good, so " +
+	"run \"tandem-node export\" first. The node may be running."
 
 // Forget holds the argument of "node forget".
 type Forget struct {

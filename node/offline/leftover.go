@@ -56,10 +56,11 @@ func acceptShards(d dataDir, shards []int, dryRun bool, out io.Writer) error {
 		fmt.Fprintln(&warnings, describeLoss(s, left))
 
 		if !dryRun {
+			end := salvagedEnd(d, left)
 			if !left.Kept { // otherwise an interrupted run has already dealt with the old files
-				fmt.Fprintln(&warnings, setFilesAside(d.db, s))
+				fmt.Fprintln(&warnings, setFilesAside(d.db, s, end))
 			}
-			if err = replaceReplica(d, s, left, path, out); err != nil {
+			if err = replaceReplica(d, s, left, end, path, out); err != nil {
 				return finish(err)
 			}
 		}
@@ -83,15 +84,23 @@ func acceptShards(d dataDir, shards []int, dryRun bool, out io.Writer) error {
 	return nil
 }
 
+// salvagedEnd returns where the log of the replica that is made of left ends.
+func salvagedEnd(d dataDir, left store.Leftover) shard.Position {
+	return shard.AcceptedPosition(shard.Position{Epoch: left.Epoch, LSN: left.Last}, store.NodeNumber(d.identity))
+}
+
 // setFilesAside tries to keep the files of the corrupt replica of shard s, and says what became of them. A failure does
 // not stop the command.
-func setFilesAside(db store.DB, s int) string {
-	corrupt := shard.Stake{InTheWay: true, Unmatched: true, NoRoom: space.Room(store.DiskSpace(db)) < 0}
+//
+// The salvaged replica, whose log ends at end, has all that can be read of them. So it is a better copy, and they have
+// no lost writes as long as the shard's log has that position.
+func setFilesAside(db store.DB, s int, end shard.Position) string {
+	corrupt := shard.Stake{Better: 1, InTheWay: true, Unmatched: true, NoRoom: space.Room(store.DiskSpace(db)) < 0}
 	if shard.FateOf(corrupt) == shard.Erase {
 		return fmt.Sprintf("the old files of shard %d cannot be set aside: the disk is short of room", s)
 	}
 
-	aside, err := store.SetCopyAside(db, s, replica.Uncertain)
+	aside, err := store.SetCopyAside(db, s, replica.Uncertain, end)
 	if err != nil {
 		return fmt.Sprintf("the old files of shard %d cannot be set aside: %v", s, err)
 	}
@@ -101,14 +110,14 @@ func setFilesAside(db store.DB, s int) string {
 
 // replaceReplica replaces the replica of shard s with left. The order makes it safe to interrupt: left is durable at
 // path before the replica is emptied, and the shard stays marked as corrupt until the new replica is durable.
-func replaceReplica(d dataDir, s int, left store.Leftover, path string, out io.Writer) error {
+func replaceReplica(d dataDir, s int, left store.Leftover, end shard.Position, path string, out io.Writer) error {
 	if err := saveLeftover(d, s, left, path, out); err != nil {
 		return err
 	}
 	if err := emptyReplica(d.db, s); err != nil {
 		return err
 	}
-	if err := writeReplica(d, s, left); err != nil {
+	if err := writeReplica(d, s, left, end); err != nil {
 		return err
 	}
 
@@ -202,9 +211,9 @@ func emptyReplica(db store.DB, s int) error {
 	return err
 }
 
-// writeReplica fills the empty replica of shard s with the records in left. The replica's new history begins at an
-// LSN that no other replica has.
-func writeReplica(d dataDir, s int, left store.Leftover) error {
+// writeReplica fills the empty replica of shard s with the records in left. The replica's new history begins at
+// last, an LSN that no other replica has.
+func writeReplica(d dataDir, s int, left store.Leftover, last shard.Position) error {
 	layout := shard.Layout{Shards: d.identity.Shards}
 	family := store.FamilyID(d.db, s)
 
@@ -218,7 +227,6 @@ func writeReplica(d dataDir, s int, left store.Leftover) error {
 	}
 
 	// End as a snapshot does, which writes the counts and the history.
-	last := shard.AcceptedPosition(shard.Position{Epoch: left.Epoch, LSN: left.Last}, store.NodeNumber(d.identity))
 	end := replica.Effect{LSN: last.LSN, History: []shard.Position{last}}
 	part := store.SnapshotEndPart(s, family, &end, counts, store.EncodeWindow(end.Entries, 0))
 	if err := store.WriteBatch(d.db, store.JoinParts(nil, []store.Part{part})); err != nil {

@@ -107,7 +107,8 @@ func TestBothNodesAcceptALossAtDifferentPositions(t *testing.T) {
 	for _, name := range []string{"db-2", "db-0"} {
 		db := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 2).DB
 		identity := store.Identity{Node: name, Ring: "db-0,db-1,db-2", Shards: nodetest.Layout.Shards}
-		writeErr := writeReplica(dataDir{db: db, identity: identity}, 2, store.Leftover{Epoch: 3, Last: 9})
+		d, left := dataDir{db: db, identity: identity}, store.Leftover{Epoch: 3, Last: 9}
+		writeErr := writeReplica(d, 2, left, salvagedEnd(d, left))
 		stored, _, err := store.ReadLeftover(db, 2, true)
 		if err = errors.Join(writeErr, err); err != nil {
 			t.Fatal(err)

@@ -3,10 +3,8 @@ package purge
 import (
 	"errors"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -28,7 +26,7 @@ const (
 
 // RunAges is the loop that counts how long the node has kept its suffixes, its events and the subdirectories that were
 // set aside (rule R80). It publishes the result as Node.Ages, where a subdirectory goes by its base name.
-func RunAges(node *bus.Node, handles *bus.Replicas, links bus.Links, published *atomic.Pointer[shard.Ages]) {
+func RunAges(node *bus.Node, handles *bus.Replicas, published *atomic.Pointer[shard.Ages]) {
 	path := filepath.Join(node.Config.Data, store.AgesName)
 
 	var ages shard.Ages
@@ -58,7 +56,7 @@ func RunAges(node *bus.Node, handles *bus.Replicas, links bus.Links, published *
 		now := host.Clock() // after the list, so that nothing counts from before it existed
 		ages = shard.GrowOlder(ages, now-counted, names, logs)
 		counted = now
-		published.Store(new(withoutCopiesOf(ages, unservedShards(node, links, infos))))
+		published.Store(new(ages))
 
 		if now >= saveAt && len(names)+len(logs) > 0 {
 			saveAt = now + min(now-started, maxSaveInterval)
@@ -76,13 +74,6 @@ func listAging(node *bus.Node, infos []bus.ReplicaInfo) (names []string, logs ma
 		names = append(names, filepath.Base(dir))
 	}
 
-	// Until its shard is on two disks again, a dropped copy may turn out to be the best one (rule R74).
-	for s, v := range node.State.Load().Views {
-		if shard.Alone(v) {
-			names = slices.DeleteFunc(names, func(name string) bool { return store.IsDroppedCopyOf(name, s) })
-		}
-	}
-
 	logs = map[int]shard.LogTail{}
 	for i := range infos {
 		r := &infos[i].State
@@ -98,35 +89,4 @@ func listAging(node *bus.Node, infos []bus.ReplicaInfo) (names []string, logs ma
 	}
 
 	return names, logs
-}
-
-// unservedShards returns the shards that may be down. A view stays the same when both replicas fail, so this goes by
-// the node's own replica if that should serve, and otherwise by the connection to the leader.
-func unservedShards(node *bus.Node, links bus.Links, infos []bus.ReplicaInfo) (shards []int) {
-	views := node.State.Load().Views
-	for s, v := range views {
-		if v.Leader != node.Self && !bus.Connected(links, v.Leader) {
-			shards = append(shards, s)
-		}
-	}
-	for i := range infos {
-		r := &infos[i].State
-		shouldServe := replica.HasRole(r) && (r.View.InSync || r.View.Leader == r.Self)
-		if shouldServe && replica.NotAccepting(r, infos[i].Now) != "" {
-			shards = append(shards, r.Shard)
-		}
-	}
-
-	return shards
-}
-
-// withoutCopiesOf hides the ages of some shards' dropped copies, so that they do not expire now (rule R74). The count
-// goes on, because a brief outage must not keep deleted users on the disk for hours more.
-func withoutCopiesOf(ages shard.Ages, shards []int) shard.Ages {
-	ages.Since = maps.Clone(ages.Since)
-	for _, s := range shards {
-		maps.DeleteFunc(ages.Since, func(name string, _ int64) bool { return store.IsDroppedCopyOf(name, s) })
-	}
-
-	return ages
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"tandem/internal/host"
@@ -11,7 +12,7 @@ import (
 	"tandem/node/internal/durable"
 	"tandem/node/store"
 	"tandem/node/wal"
-	"tandem/shard"
+	"tandem/shard/replica"
 	"tandem/shard/space"
 )
 
@@ -23,6 +24,8 @@ const (
 	maxPasses    = 3
 	pruneTimeout = space.KeepLogFor + time.Minute // max wait for the old segments of the WAL to be removed
 	scanTimeout  = 15 * time.Minute               // max wait for scans to release replaced files
+	// copiesTimeout is the max wait for the dropped copies to go. It allows for a question, its answer and the removal.
+	copiesTimeout = 2 * time.Duration(replica.AnswerLife)
 )
 
 // purgeProgress is what a running purge reports: its next step, or its end.
@@ -30,7 +33,8 @@ type purgeProgress struct {
 	step   string
 	ended  bool
 	err    error
-	others []string // paths in the data directory that a purge leaves untouched, such as set-aside stores
+	others []string          // paths in the data directory that a purge leaves untouched, such as set-aside stores
+	spared []store.AsideCopy // the dropped copies among them that a requested purge was not allowed to erase
 }
 
 // purge removes from this node's files all data that was deleted or overwritten before the purge's start time, began.
@@ -108,13 +112,36 @@ func purge(node *bus.Node, handles *bus.Replicas, wiring *Wiring, began time.Tim
 	}
 
 	// A scheduled purge lets the copies that were set aside expire (shard.AsideFor). A requested one ends their time now.
+	var spared []store.AsideCopy
 	if requested {
-		const keepFor, shortfall = 0, 0
-		_, _, err := store.PruneAsideCopies(node.Config.Data, shard.Ages{}, keepFor, shortfall)
+		progress <- purgeProgress{step: "asking whether the cluster can do without the dropped copies"}
+		var err error
+		spared, err = expireCopies(node.Config.Data, wiring.Copies)
 		errs = append(errs, err)
 	}
 
-	progress <- finishPurge(node, wiring.DB, began, errors.Join(behind, errors.Join(errs...)))
+	end := finishPurge(node, wiring.DB, began, errors.Join(behind, errors.Join(errs...)))
+	end.spared = spared
+	progress <- end
+}
+
+// expireCopies ends the time of the dropped copies in a data directory, and waits for the pruning loop to remove them.
+// It returns those that remain. They go later, if the cluster can do without them by then.
+func expireCopies(dir string, expired *atomic.Pointer[[]string]) ([]store.AsideCopy, error) {
+	mayGo := func(c store.AsideCopy) bool { return c.Kind != replica.Proof }
+
+	for deadline := time.Now().Add(copiesTimeout); ; time.Sleep(pollInterval) {
+		copies, err := store.AsideCopies(dir)
+		var paths []string
+		for _, c := range copies {
+			paths = append(paths, c.Path)
+		}
+		expired.Store(&paths)
+
+		if err != nil || !slices.ContainsFunc(copies, mayGo) || time.Now().After(deadline) {
+			return copies, err
+		}
+	}
 }
 
 // finishPurge makes the removal of files durable, and returns the purge's last report. failure is what has gone wrong

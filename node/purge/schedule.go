@@ -7,6 +7,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard/replica"
 	"tandem/shard/space"
 	"tandem/wire/textapi"
 )
@@ -110,6 +111,7 @@ func endRound(s *schedule, report bus.PurgeReport) {
 	s.ended = time.Now()
 	s.status.Error = report.Detail
 	if report.State == space.PurgeDone {
+		s.status.Error = "" // the detail then only names the copies that were spared
 		s.record = store.PurgeRecord{Since: s.began.Round(0), Purged: true}
 		s.recorded = true
 		s.since = s.began
@@ -163,23 +165,29 @@ func admitPurge(requested []requestedPurge, id string, round int, step string) (
 func reportPurge(node *bus.Node, end purgeProgress, took time.Duration) bus.PurgeReport {
 	if len(end.others) > 0 {
 		node.Log.Warn("the purge did not touch these paths, which may contain deleted users; "+
-			"delete them when they are no longer needed", "paths", end.others)
+			"the status says whether they are still needed", "paths", end.others)
 	}
 	if node.Retention.For > 0 {
 		end.others = append(end.others, "the event log (--event-retention "+node.Config.EventRetention+
 			"; restarting the node with 0 deletes the log)")
 	}
 
-	if end.err != nil {
-		detail := strings.ReplaceAll(end.err.Error(), "\n", "; ")
-		node.Log.Error("purge incomplete; deleted users may remain in files", "error", detail)
+	var details []string
+	for _, c := range end.spared {
+		details = append(details, textapi.WhyKept(c.Path, c.Shard, c.Kind == replica.Proof))
+	}
 
-		return bus.PurgeReport{State: space.PurgeFailed, Detail: detail, NotCovered: end.others}
+	if end.err != nil {
+		failure := strings.ReplaceAll(end.err.Error(), "\n", "; ")
+		node.Log.Error("purge incomplete; deleted users may remain in files", "error", failure)
+		details = slices.Insert(details, 0, failure)
+
+		return bus.PurgeReport{State: space.PurgeFailed, Detail: strings.Join(details, "; "), NotCovered: end.others}
 	}
 
 	node.Log.Info("purged deleted users", "took", took.Round(time.Millisecond))
 
-	return bus.PurgeReport{State: space.PurgeDone, NotCovered: end.others}
+	return bus.PurgeReport{State: space.PurgeDone, Detail: strings.Join(details, "; "), NotCovered: end.others}
 }
 
 // allInSync reports whether every local shard has both replicas in sync.

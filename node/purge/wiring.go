@@ -19,6 +19,7 @@ type Wiring struct {
 	Seal   chan<- chan<- uint64
 
 	Status *atomic.Pointer[textapi.PurgeStatus]
+	Copies *atomic.Pointer[[]string]
 }
 
 // Wire selects a Wiring from the node's wiring.
@@ -30,5 +31,6 @@ func Wire(w *bus.Wiring) *Wiring {
 		Retire:   w.Purges.Retire,
 		Seal:     w.Purges.Seal,
 		Status:   w.Purges.Status,
+		Copies:   w.Purges.Copies,
 	}
 }

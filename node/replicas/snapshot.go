@@ -55,7 +55,7 @@ func serializeSwap(l *loop, r *Replica, fx *replica.Effect, _ *replica.Event) {
 	r.staged = nil
 
 	l.box.parts = append(l.box.parts, store.Part{Shard: r.state.Shard, Last: fx.LSN, Change: store.SwapCopy,
-		Wiped: true, AtOnce: true, Aside: fx.Aside, AsideKind: fx.AsideKind})
+		Wiped: true, AtOnce: true, Aside: fx.Aside, AsideKind: fx.AsideKind, AsideEnd: fx.AsideEnd})
 }
 
 // serializeSnapshotUsers appends the part for a chunk of a snapshot's users or events. A node that keeps no event log

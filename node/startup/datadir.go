@@ -1,6 +1,7 @@
 package startup
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"os"
@@ -8,6 +9,8 @@ import (
 
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/replica"
+	"tandem/wire/textapi"
 )
 
 // prepareDataDir creates the data directory if necessary, checks that no other process uses it, and makes sure that the
@@ -40,7 +43,25 @@ func prepareDataDir(dir string, log *slog.Logger) error {
 		log.Warn("the disk is short of room; removed WAL segments that were kept for repairs", "bytes", freed)
 	}
 
-	return store.CheckSpace(dir, store.Opening)
+	return checkOpeningSpace(dir)
+}
+
+// checkOpeningSpace returns store.ErrFull unless the disk has room to open the store. The error names the largest
+// dropped copy, which only an operator can give up before the node has started.
+func checkOpeningSpace(dir string) error {
+	err := store.CheckSpace(dir, store.Opening)
+	if err == nil {
+		return nil
+	}
+
+	copies, _ := store.AsideCopies(dir) // they only lead to advice
+	if len(copies) == 0 {
+		return err
+	}
+	c := slices.MaxFunc(copies, func(a, b store.AsideCopy) int { return cmp.Compare(a.Bytes, b.Bytes) })
+
+	return fmt.Errorf("%w; %d KiB are taken because %s", err, c.Bytes>>10,
+		textapi.WhyKept(c.Path, c.Shard, c.Kind == replica.Proof))
 }
 
 // loadDataDir returns the data directory's file names, and its corruption marks, which record the shards that are known

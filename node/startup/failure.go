@@ -53,7 +53,7 @@ func ReplaceUnusableStore(node *bus.Node, cause error, stop <-chan os.Signal) er
 	case errors.Is(cause, store.ErrEmptiedStore) && store.DeleteAside(aside) == nil:
 		node.Log.Info("the node is being added again; its drained store is deleted, and a new one begins")
 	case errors.Is(cause, store.ErrRemovedStore):
-		node.Log.Warn("the node is being added again; delete its old files once you no longer need them", "aside", aside)
+		node.Log.Warn("the node is being added again; its old store may have users, so it is set aside", "aside", aside)
 	default:
 		node.Log.Error("the store cannot be used; it is set aside, and a new one begins", "reason", cause, "aside", aside)
 	}
@@ -109,7 +109,7 @@ func awaitDisk(wiring *bus.Wiring, cause error, stop <-chan os.Signal) os.Signal
 		// A restart closes the node's port for a moment, so avoid one that is bound to fail. Only a restart can create a
 		// missing directory.
 		_, statErr := os.Stat(wiring.Config.Data)
-		full := store.CheckSpace(wiring.Config.Data, store.Opening)
+		full := checkOpeningSpace(wiring.Config.Data)
 		if statErr != nil || full == nil {
 			return nil
 		}

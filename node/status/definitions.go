@@ -10,6 +10,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/diskhealth"
 	"tandem/shard/readiness"
+	"tandem/shard/replica"
 	"tandem/shard/views"
 	"tandem/wire/certs"
 )
@@ -138,7 +139,7 @@ var nodeMetrics = [...]metric{
 	{"tandem_lost_write_copies", "Dropped copies with acknowledged writes that the cluster has lost.", gauge, nil,
 		whenServing(func(s *scrape) (copies float64) {
 			for _, c := range *s.wiring.Aside.Load() {
-				copies += oneIf(c.LostWrites)
+				copies += oneIf(c.Kind == replica.Proof)
 			}
 			return copies
 		})},

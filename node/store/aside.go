@@ -58,7 +58,7 @@ func SetAside(dir string, now time.Time) (string, error) {
 
 	if !CanSetAside(names) {
 		return "", fmt.Errorf("%w, and %d earlier stores were already set aside (%s*): check the disk, "+
-			"copy what you need from them, then remove them", ErrUnreadable, maxAsideStores, asidePrefix)
+			"and move them out of the data directory", ErrUnreadable, maxAsideStores, asidePrefix)
 	}
 
 	// The marker must be durable before the first file moves, or a start could mistake the rest for a whole store.

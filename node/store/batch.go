@@ -40,6 +40,7 @@ type Part struct {
 	Change    FamilyChange      // 0 for none
 	Aside     bool              // the data that Change deletes is first set aside, if possible
 	AsideKind replica.AsideKind // of that data
+	AsideEnd  shard.Position    // where it ends
 
 	// How it is written.
 	AtOnce bool // report the part as stored only once it is in both the WAL and RocksDB

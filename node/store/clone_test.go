@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"tandem/shard"
 	"tandem/shard/replica"
 )
 
@@ -58,9 +59,9 @@ func TestWithoutHardLinks(t *testing.T) {
 	}
 	check(OpenSalvaged(db.dir, t.TempDir()))
 
-	path, err := SetCopyAside(db, 2, replica.Proof)
+	path, err := SetCopyAside(db, 2, replica.Proof, shard.Position{})
 	mustDo(t, err)
-	aside, err := OpenAsideCopy(path)
+	aside, err := OpenAsideCopy(path, path)
 	check(aside.DB, err)
 
 	mustDo(t, os.Truncate(filepath.Join(db.dir, filesOfShard(db, false)[0]), 1000))

@@ -18,24 +18,27 @@ import (
 // droppedPrefix starts the name of an extract that keeps a copy which has left the cluster (shard.SetAside). It differs
 // from asidePrefix, because every release takes a directory with that prefix for a whole store.
 //
-// The time, the copy's kind and its shard follow, as in "dropped-20260102T150405.000Z-leftover-shard-07". The name is
-// the only record of these, so they survive any damage to the files.
+// The time, the epoch and LSN at which the copy ends, its kind and its shard follow, as in
+// "dropped-20260102T150405.000Z-4.1207-leftover-shard-07". The name is the only record of these, so they survive any
+// damage to the files. Earlier releases wrote no end, and ignore it.
 const droppedPrefix = "dropped-"
 
 // asideTags has the part of a dropped copy's name that records its kind. It is never modified.
 var asideTags = [...]string{replica.Uncertain: "-", replica.Leftover: "-leftover-", replica.Proof: "-lost-writes-"}
 
-var droppedName = regexp.MustCompile(`^` + droppedPrefix + `\d.*-shard-\d+$`)
+var (
+	droppedName = regexp.MustCompile(`^` + droppedPrefix + `\d.*-shard-(\d+)$`)
+	droppedEnd  = regexp.MustCompile(`Z-(\d+)\.(\d+)-`)
+)
 
-func isDropped(name string) bool { return droppedName.MatchString(name) }
-
-// IsDroppedCopyOf reports whether a directory's name is that of a dropped copy of shard s.
-func IsDroppedCopyOf(name string, s int) bool {
-	return isDropped(name) && strings.HasSuffix(name, familyName(s))
+// copyName returns the name of a dropped copy that was set aside at a time in asideTimeFormat.
+func copyName(stamp string, end shard.Position, kind replica.AsideKind, s int) string {
+	return fmt.Sprintf("%s%s-%d.%d%s%s", droppedPrefix, stamp, end.Epoch, end.LSN, asideTags[kind], familyName(s))
 }
 
-// SetCopyAside makes a lasting extract of shard s, and returns its path. The shard must have been flushed.
-func SetCopyAside(db DB, s int, kind replica.AsideKind) (string, error) {
+// SetCopyAside makes a lasting extract of shard s, and returns its path. The shard must have been flushed. end is the
+// position by which the shard's leader will judge the copy.
+func SetCopyAside(db DB, s int, kind replica.AsideKind, end shard.Position) (string, error) {
 	temp, err := Extract(db, s, nil)
 	defer os.RemoveAll(temp) // finds nothing after the rename
 	if err != nil {
@@ -52,7 +55,7 @@ func SetCopyAside(db DB, s int, kind replica.AsideKind) (string, error) {
 	err = errors.Join(err, durable.SyncDir(temp))
 
 	stamp := time.Now().UTC().Format(asideTimeFormat)
-	path := filepath.Join(db.dir, droppedPrefix+stamp+asideTags[kind]+familyName(s))
+	path := filepath.Join(db.dir, copyName(stamp, end, kind, s))
 	if err == nil {
 		err = os.Rename(temp, path)
 	}
@@ -60,33 +63,60 @@ func SetCopyAside(db DB, s int, kind replica.AsideKind) (string, error) {
 	return path, errors.Join(err, durable.SyncDir(db.dir))
 }
 
-// AsideCopy is a result of SetCopyAside, as STATUS reports it.
-type AsideCopy struct {
-	Path        string `json:"path"`
-	Shard       int    `json:"shard"`
-	Bytes       int64  `json:"bytes"`
-	SecondsLeft int64  `json:"secondsLeft"`          // 0 with LostWrites, because such a copy never expires
-	Leftover    bool   `json:"leftover,omitempty"`   // see replica.Leftover
-	LostWrites  bool   `json:"lostWrites,omitempty"` // see replica.Proof
+// ReadEnd returns the position of the last write of a corrupt replica or suffix, or zero if that cannot be read.
+func ReadEnd(db DB, s int) shard.Position {
+	scan := OpenRawScan(db, s) // any other scan is unsafe; see UnreadableShards
+	defer CloseScan(scan)
+
+	var meta Meta
+	w := NewWalk(scan, []byte{MetaPrefix})
+	for Advance(&w) && w.Key[0] == MetaPrefix {
+		AddMeta(&meta, w.Key, w.Value)
+	}
+	if w.Err == nil && meta.Last > 0 {
+		return shard.Position{Epoch: shard.EpochAt(meta.History, meta.Last), LSN: meta.Last}
+	}
+
+	if suffix, err := ReadSuffix(scan); err == nil && suffix.End > suffix.Base {
+		return shard.Position{Epoch: shard.EpochAt(suffix.History, suffix.End), LSN: suffix.End}
+	}
+
+	return shard.Position{}
 }
 
-// describeCopies returns the dropped copies among a data directory's entries, in the order in which they yield:
-// leftovers first, and otherwise oldest first. names must be sorted, which orders the copies by time.
-func describeCopies(dir string, names []string) []AsideCopy {
+// AsideCopy is a result of SetCopyAside.
+type AsideCopy struct {
+	Path  string
+	Shard int
+	Bytes int64
+	Kind  replica.AsideKind
+	End   shard.Position // zero if an earlier release has set it aside
+
+	// These are set by PruneAsideCopies.
+	Left   time.Duration // until its time ends
+	Needed bool          // it would stay beyond that time
+	Yields bool          // it would go if the disk were short of room
+}
+
+// AsideCopies returns the dropped copies in a data directory, in the order in which they yield: leftovers first, and
+// otherwise oldest first.
+func AsideCopies(dir string) ([]AsideCopy, error) {
 	var leftovers, others []AsideCopy
 
+	names, err := ListDir(dir) // sorted, which orders the copies by time
 	for _, name := range names {
-		if !isDropped(name) {
+		parts := droppedName.FindStringSubmatch(name)
+		if parts == nil {
 			continue
 		}
 
-		c := AsideCopy{
-			Path:       filepath.Join(dir, name),
-			Leftover:   strings.Contains(name, asideTags[replica.Leftover]),
-			LostWrites: strings.Contains(name, asideTags[replica.Proof]),
+		// A number that is too large becomes the largest one, for which no leader vouches.
+		c := AsideCopy{Path: filepath.Join(dir, name)}
+		c.Shard, _ = strconv.Atoi(parts[1])
+		if end := droppedEnd.FindStringSubmatch(name); end != nil {
+			c.End.Epoch, _ = strconv.ParseUint(end[1], 10, 64)
+			c.End.LSN, _ = strconv.ParseUint(end[2], 10, 64)
 		}
-		number := name[strings.LastIndex(name, "-")+1:]
-		c.Shard, _ = strconv.Atoi(number) // it is only reported
 
 		files, _ := os.ReadDir(c.Path) // what cannot be listed is not counted
 		for _, file := range files {
@@ -95,70 +125,31 @@ func describeCopies(dir string, names []string) []AsideCopy {
 			}
 		}
 
-		if c.Leftover {
+		switch {
+		case strings.Contains(name, asideTags[replica.Leftover]):
+			c.Kind = replica.Leftover
 			leftovers = append(leftovers, c)
-		} else {
+		case strings.Contains(name, asideTags[replica.Proof]):
+			c.Kind = replica.Proof
+			others = append(others, c)
+		default:
 			others = append(others, c)
 		}
 	}
 
-	return append(leftovers, others...)
+	return append(leftovers, others...), err
 }
 
-// PruneAsideCopies removes the copies in a data directory that have been aside for keepFor ns, and others until
-// shortfall bytes are freed, as far as shard.FateOf allows. It returns the copies that remain, and the others' paths.
-func PruneAsideCopies(dir string, ages shard.Ages, keepFor, shortfall int64) (kept []AsideCopy, removed []string,
-	err error) {
-	names, err := ListDir(dir)
-
-	for _, c := range describeCopies(dir, names) {
-		left := keepFor - shard.AgeOf(ages, filepath.Base(c.Path))
-		if !c.LostWrites {
-			c.SecondsLeft = left / int64(time.Second)
-		}
-
-		stake := shard.Stake{Dropped: true, Proof: c.LostWrites, Expired: left <= 0, NoRoom: shortfall > 0}
-		if shard.FateOf(stake) != shard.Erase {
-			kept = append(kept, c)
-			continue
-		}
-
-		if removeErr := os.RemoveAll(c.Path); removeErr != nil {
-			err = errors.Join(err, removeErr) // go on, because the next copy may free the space instead
-			continue
-		}
-		removed = append(removed, c.Path)
-		shortfall -= c.Bytes
-	}
-
-	return kept, removed, err
-}
-
-// RemoveAsideCopy deletes a result of SetCopyAside on an operator's word, whatever it is worth.
-func RemoveAsideCopy(path string) error {
-	path = filepath.Clean(path)
-
-	// Only the name counts, because the copy may be damaged or half deleted.
-	if matches, _ := filepath.Match(droppedPrefix+"*Z-*shard-*", filepath.Base(path)); !matches {
-		return fmt.Errorf("expected a directory named %s…-shard-N in a node's data directory, found %q", droppedPrefix, path)
-	}
-	if _, err := os.Stat(path); err != nil {
-		return err
-	}
-
-	return errors.Join(os.RemoveAll(path), durable.SyncDir(filepath.Dir(path)))
-}
-
-// OpenAsideCopy opens what is readable of a result of SetCopyAside, without changing it. The result has one shard, and
-// must be closed with CloseStopped, also after an error.
-func OpenAsideCopy(dir string) (s Stopped, err error) {
+// OpenAsideCopy opens what is readable of a result of SetCopyAside, without changing it. It makes a temporary directory
+// in scratch. The result has one shard, and must be closed with CloseStopped, also after an error.
+func OpenAsideCopy(dir, scratch string) (s Stopped, err error) {
 	if _, err := os.Stat(filepath.Join(dir, extractNote)); err != nil {
 		return s, fmt.Errorf("expected a directory named %s… in a node's data directory: %w", droppedPrefix, err)
 	}
 
 	// Salvaging removes files, so it works on a clone.
 	s.isCopy = true
-	s.Path, err = os.MkdirTemp(dir, extractPrefix)
+	s.Path, err = os.MkdirTemp(scratch, extractPrefix)
 	if err == nil {
 		err = cloneFiles(dir, s.Path)
 	}

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/fstest"
 	"time"
-
-	"tandem/shard"
 )
 
 func createFiles(t *testing.T, dir string, paths ...string) {
@@ -40,7 +38,10 @@ func TestOnlyTheStoreIsMovedOrDeleted(t *testing.T) {
 		createFiles(t, dir, slices.Concat(own, foreign)...)
 
 		mustDo(t, move(dir))
-		_, _, err = PruneAsideCopies(dir, shard.Ages{}, 0, 1)
+		copies, err := AsideCopies(dir)
+		if len(copies) > 0 {
+			t.Errorf("%s: got the dropped copies %+v", name, copies)
+		}
 		mustDo(t, errors.Join(err, RemoveExtracts(dir), BeginRecovery(dir, Swap{}), EndRecovery(dir)))
 
 		left, _ := ListDir(dir)

@@ -125,7 +125,7 @@ func CheckCompactionSpace(db DB, need uint64) error {
 
 // YieldWAL deletes optional WAL (space.YieldLog) from a store that is not open, if its disk is short of room. It
 // returns the bytes of the deleted segments. Opening a store needs free space, so a node could otherwise never start on
-// a disk that its own WAL has filled.
+// a disk that its own WAL has filled. Dropped copies stay, because no leader can be asked about them yet.
 func YieldWAL(dir string) (int64, error) {
 	room := space.Room(DiskSpace(DB{dir: dir}))
 	if room >= 0 {
@@ -135,10 +135,7 @@ func YieldWAL(dir string) (int64, error) {
 		return 0, err
 	}
 
-	// Copies that were set aside yield first. The running node reports those that cannot be removed.
-	_, _, _ = PruneAsideCopies(dir, shard.Ages{}, space.Forever, -room)
-
-	return wal.YieldSegments(dir, -space.Room(DiskSpace(DB{dir: dir})))
+	return wal.YieldSegments(dir, -room)
 }
 
 // probeName is the file that ProbeDisk writes.

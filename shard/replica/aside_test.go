@@ -18,13 +18,14 @@ func TestWorthOfAReplacedLog(t *testing.T) {
 		theirs []shard.Position
 		want   AsideKind
 	}{
-		"a former leader has one more write": {led, 101, forked, Proof},
-		"a backup has pending writes":        {backed, 100 + MaxPending, forked, Leftover},
-		"a backup has more than those":       {backed, 101 + MaxPending, forked, Proof},
-		"a leader never wrote in its epoch":  {shard.Tenure{Since: 4, Former: 1, FormerSince: 3, Unbroken: 1}, 101, forked, Leftover},
-		"the loss was accepted":              {shard.Tenure{Since: 3, Former: 1, FormerSince: 2, Unbroken: 3}, 900, forked, Uncertain},
-		"the leader was salvaged":            {led, 900, []shard.Position{{Epoch: 2, LSN: 950}}, Uncertain},
-		"the protocol records no tenures":    {shard.Tenure{}, 900, forked, Uncertain},
+		"a former leader has one more write":        {led, 101, forked, Proof},
+		"a backup has pending writes":               {backed, 100 + MaxPending, forked, Leftover},
+		"a backup has more than those":              {backed, 101 + MaxPending, forked, Proof},
+		"a leader never wrote in its epoch":         {shard.Tenure{Since: 4, Former: 1, FormerSince: 3, Unbroken: 1}, 101, forked, Leftover},
+		"the loss was accepted":                     {shard.Tenure{Since: 3, Former: 1, FormerSince: 2, Unbroken: 3}, 101, forked, Proof},
+		"the leader was salvaged":                   {led, 900, []shard.Position{{Epoch: 2, LSN: 950}}, Proof},
+		"the accepted loss took none of its writes": {shard.Tenure{Since: 3, Unbroken: 3}, 100, forked, Uncertain},
+		"the protocol records no tenures":           {shard.Tenure{}, 900, forked, Uncertain},
 	} {
 		r := State{Self: 1, Tenure: c.tenure, Log: Log{Submitted: c.last, History: forked[:1]}}
 		if got := asideKindOfReplaced(&r, &Event{LSN: 1000, Snapshot: &SnapshotPart{History: c.theirs}}); got != c.want {

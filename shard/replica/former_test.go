@@ -38,7 +38,7 @@ func TestFormerCopyIsErasedOnlyOnACurrentAnswerThatContainsIt(t *testing.T) {
 		{name: "the backup answers", change: func(e *Event) { e.Node = 1 }, want: shard.Keep},
 		{name: "its last write was in flight", want: shard.SetAside, kind: Leftover,
 			change: func(e *Event) { e.Snapshot.History[1].LSN = 9 }},
-		{name: "the leader was salvaged", want: shard.SetAside, kind: Uncertain,
+		{name: "the leader was salvaged", want: shard.SetAside, kind: Proof,
 			change: func(e *Event) { e.Snapshot.History = e.Snapshot.History[1:] }},
 		{name: "the leader has an earlier release", want: shard.SetAside, kind: Leftover,
 			change: func(e *Event) { e.Kind, e.Snapshot, e.Until = PeerStored, nil, 0 }},

@@ -36,9 +36,10 @@ func (w *simWorld) noteService(n *simNode, r *replica.State, now int64) {
 }
 
 // checkErasure checks that a node erases data only if the shard was just served from two replicas that contain it.
-// A copy that a verified snapshot replaces has checks of its own; see checkStaging and checkReadBack.
+// A verified snapshot is the second of those; see also checkStaging and checkReadBack.
 func (w *simWorld) checkErasure(n *simNode, e *replica.Event, before *replica.State, fx *replica.Effect) {
-	if fx.Kind != replica.Drop && fx.Kind != replica.Wipe || !e.Features.AskBeforeSuffixDrop {
+	givesUp := fx.Kind == replica.Drop || fx.Kind == replica.Wipe || fx.Kind == replica.Swap
+	if !givesUp || !e.Features.AskBeforeSuffixDrop {
 		return
 	}
 	if fx.Aside {
@@ -49,15 +50,20 @@ func (w *simWorld) checkErasure(n *simNode, e *replica.Event, before *replica.St
 	s, d := before.Shard, n.disk.shards[before.Shard]
 	end := shard.Position{Epoch: shard.EpochAt(before.Log.History, before.Log.Submitted), LSN: before.Log.Submitted}
 	isFormerWitness := e.Kind == replica.SuffixDropDue || e.Kind == replica.ServingConfirmed
-	if end.LSN == 0 && isFormerWitness && len(d.kept) > 0 {
-		end = shard.Position{Epoch: shard.EpochAt(d.suffix.History, d.suffix.End), LSN: d.suffix.End}
+	if end.LSN == 0 && isFormerWitness {
+		end = d.suffixEnd()
 	}
 	if end.LSN == 0 {
 		return
 	}
 
 	w.counters["giving up: a copy or a suffix is erased"]++
-	switch served := w.servedInSync[s]; {
+	served := w.servedInSync[s]
+	if fx.Kind == replica.Swap {
+		served = simService{until: w.now, history: before.Backing.End.Snapshot.History, last: fx.LSN}
+	}
+
+	switch {
 	case w.now > served.until+erasedWithin:
 		w.fail("R74: node %d erases its data of shard %d, which was last served in sync at %d ms", n.number, s,
 			served.until/ms)

@@ -109,6 +109,7 @@ func (w *simWorld) announce(s, node int, c shard.KnownCopy) {
 	}
 
 	w.exempt(acceptedLoss)
+	w.hadLoss[s] = true
 	w.acked[s], w.ledgers[s] = 0, simLedger{}
 	w.forgetOps(func(op *simOp) bool {
 		op.forgotten = op.shard == s

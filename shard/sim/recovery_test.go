@@ -160,6 +160,7 @@ func (w *simWorld) finishRecovery() {
 	w.probeValues()
 	if w.failure == "" {
 		w.verify()
+		w.checkNoCopyIsStuck()
 	}
 }
 

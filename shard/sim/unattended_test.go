@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"tandem/shard"
-	"tandem/shard/replica"
 )
 
 // This file has the runs without an operator. Each plays one story, after which intact disks have every acknowledged
@@ -132,11 +131,4 @@ func (w *simWorld) restoreFreshSnapshot() {
 
 	w.until(w.now + w.delay(1000*ms))
 	w.bootNow(away)
-}
-
-// checkProof checks that a copy is said to prove a loss only if a disk has lost writes (rule R95).
-func (w *simWorld) checkProof(n *simNode, s int, fx *replica.Effect) {
-	if fx.Aside && fx.AsideKind == replica.Proof && w.trustsDisks(s) {
-		w.fail("R95: node %d reports lost writes of shard %d, although no disk has forgotten any", n.number, s)
-	}
 }

@@ -173,16 +173,6 @@ type RequestCounts struct {
 	Append uint64 `json:"append"`
 }
 
-// AsideCopy is a copy of a shard that a node has set aside instead of deleting it.
-type AsideCopy struct {
-	Path        string `json:"path"`
-	Shard       int    `json:"shard"`
-	Bytes       int64  `json:"bytes"`
-	SecondsLeft int64  `json:"secondsLeft"`          // 0 with LostWrites, because such a copy never expires
-	Leftover    bool   `json:"leftover,omitempty"`   // nothing suggests that it has a write that the cluster lacks
-	LostWrites  bool   `json:"lostWrites,omitempty"` // it certainly has some
-}
-
 // TLS describes a node's certificate if On is set. Otherwise it has only Open.
 type TLS struct {
 	Certificate string               `json:"certificate,omitempty"` // the identity that it proves

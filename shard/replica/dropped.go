@@ -1,0 +1,53 @@
+package replica
+
+import "tandem/shard"
+
+// A dropped copy is a copy or a suffix that a node has set aside. What the cluster had at that moment says nothing
+// about what it has hours later, so the node keeps asking (rule R74):
+//
+//  1. It names the position at which the copy ends to the shard's leader.
+//  2. A leader that serves says from how many replicas, and whether the copy has lost writes (Judge).
+//  3. Whatever would erase the copy, be it time, a purge or a short disk, passes that answer to shard.FateOf
+//     (DroppedStake).
+
+// AnswerLife is the default of how long after its question a leader's answer is current.
+const AnswerLife = StallFor / 10
+
+// Verdict is what a node says of another's dropped copy. It is zero unless that node leads and serves the shard.
+type Verdict struct {
+	Better     int  `json:"better"`     // how many replicas in sync serve the shard
+	LostWrites bool `json:"lostWrites"` // the copy has writes that they have lost
+}
+
+// LeaderAnswer is a Verdict that a node has received. The zero value stands for none.
+type LeaderAnswer struct {
+	Verdict
+	From  int   // the node that gave it
+	Until int64 // when it ceases to be current, on the receiver's clock
+}
+
+// Judge returns a replica's verdict on a dropped copy of its shard, which has the given Effect.AsideEnd.
+func Judge(r *State, end shard.Position, now int64) Verdict {
+	if !leadsAndServes(r, now) {
+		return Verdict{}
+	}
+
+	// Nobody knows which side of a dispute is right, so the two count as one.
+	backupCounts := r.View.InSync && r.Scrub.Dispute == ""
+
+	return Verdict{
+		Better:     shard.Copies(true, backupCounts),
+		LostWrites: hasLostWrites(end, r.Tenure.Unbroken, r.Log.History, r.Log.Submitted),
+	}
+}
+
+// DroppedStake describes a dropped copy, given the latest answer about it. The caller adds why it would erase the copy.
+// An answer that is not current justifies no erasure, but the writes that it has found lost remain so.
+func DroppedStake(kind AsideKind, answer LeaderAnswer, now int64) shard.Stake {
+	stake := shard.Stake{Dropped: true, Proof: kind == Proof || answer.LostWrites}
+	if now < answer.Until {
+		stake.Better = answer.Better
+	}
+
+	return stake
+}
