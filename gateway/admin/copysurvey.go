@@ -2,6 +2,7 @@ package admin
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -49,8 +50,8 @@ func SurveyCopies(cluster Cluster, seen []api.NodeOverview) CopySurvey {
 	return survey
 }
 
-// queryCopies returns the report of one node. The report has neither copies nor an error if the slot is empty, if the
-// node is dead in seen, or if another process responds at its address.
+// queryCopies returns the report of one node. The report has neither copies nor an error if the slot is empty, or if
+// the node is dead in seen. Another process at its address counts as silence.
 func queryCopies(cluster Cluster, slot shard.Slot, seen []api.NodeOverview) copyReport {
 	if slot.Status == shard.SlotEmpty {
 		return copyReport{}
@@ -63,7 +64,11 @@ func queryCopies(cluster Cluster, slot shard.Slot, seen []api.NodeOverview) copy
 
 	// STATUS comes second, so that it lists a copy that has been set aside in between.
 	_, err := exchange(cluster, r.route, surveyTimeout, []string{"COPIES", "STATUS"}, &r.Copies, &r.status)
-	if err != nil || shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name)) != "" {
+	wrong := shard.WrongOccupant(occupant(r.status), expectedOccupant(cluster, slot.Name))
+	if err == nil && wrong != "" {
+		err = fmt.Errorf("%w: another process is at its address: %s", errNotSent, wrong)
+	}
+	if err != nil {
 		return copyReport{route: r.route, outdated: errors.Is(err, errUnknownCommand), err: err}
 	}
 

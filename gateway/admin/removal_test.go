@@ -32,7 +32,8 @@ type removalRig struct {
 func newRemovalRig(t *testing.T, leaving bool) removalRig {
 	nodes, state := fake.StartTextCluster(t)
 	fourth := fake.StartTextPort(t, "db-3")
-	fake.SetScript(fake.Script{"COPIES": copiesOf(), "SHARDS": nil}, fourth)
+	status := textapi.Status{Node: "db-3", Removed: new(!leaving)}
+	fake.SetScript(fake.Script{"COPIES": copiesOf(), "SHARDS": nil, "STATUS": status}, fourth)
 
 	set := router.ViewSet{}
 	set.Topology.Roster = peer.FoundingRoster([]proc.Member{nodes[0].Member, nodes[1].Member, nodes[2].Member})
@@ -89,20 +90,26 @@ func responding(command string, response any) func(removalRig) {
 }
 
 func withAside(c textapi.AsideCopy) func(removalRig) {
-	return responding("STATUS", textapi.Status{Node: "db-3", SetAside: []textapi.AsideCopy{c}})
+	return responding("STATUS", textapi.Status{Node: "db-3", Removed: new(true), SetAside: []textapi.AsideCopy{c}})
 }
 
 func TestARemovedNodesDirectoryIsDeletableOnlyIfNothingNeedsIt(t *testing.T) {
 	stop := func(r removalRig) { r.fourth.Listener.Close() }
+	witnessed := copiesOf()
+	witnessed.Copies[2].Suffix.LSN = 7
+	formerStore := textapi.Status{Node: "db-3", Removed: new(true), FormerStores: []string{"x"}}
 
 	for name, c := range map[string]struct {
 		arrange func(removalRig)
 		want    string // in the reasons; "" if there must be none
 	}{
-		"healthy":              {func(removalRig) {}, ""},
-		"stopped":              {stop, "does not say what it has"},
-		"a leftover":           {withAside(textapi.AsideCopy{Leftover: true}), ""},
-		"its address is taken": {responding("STATUS", textapi.Status{Node: "db-4", FormerStores: []string{"x"}}), ""},
+		"healthy":                      {func(removalRig) {}, ""},
+		"stopped":                      {stop, "does not say what it has"},
+		"a leftover":                   {withAside(textapi.AsideCopy{Leftover: true}), ""},
+		"a leftover without an answer": {withAside(textapi.AsideCopy{Leftover: true, Needed: true}), "a dropped copy"},
+		"its address is taken":         {responding("STATUS", textapi.Status{Node: "db-4", Removed: new(true)}), "another process"},
+		"its name is taken":            {responding("STATUS", textapi.Status{Node: "db-3"}), "does not say that it was removed"},
+		"a suffix":                     {responding("COPIES", witnessed), "as the witness of shard 2"},
 
 		"unserved":             {stopLeader, "shard 3 is not served follow"},
 		"stopped and unserved": {func(r removalRig) { stop(r); stopLeader(r) }, "shard 3 is not served follow"},
@@ -112,7 +119,7 @@ func TestARemovedNodesDirectoryIsDeletableOnlyIfNothingNeedsIt(t *testing.T) {
 		"copies":               {responding("COPIES", copiesOf(1, 4)), "former copies of shards 1 4"},
 		"a dropped copy":       {withAside(textapi.AsideCopy{Path: "dropped"}), "export dropped FILE"},
 		"lost writes":          {withAside(textapi.AsideCopy{LostWrites: true}), "lost acknowledged writes"},
-		"a former store":       {responding("STATUS", textapi.Status{Node: "db-3", FormerStores: []string{"x"}}), "store"},
+		"a former store":       {responding("STATUS", formerStore), "a former store"},
 		"an earlier release":   {responding("COPIES", map[string]string{"error": "unknown command"}), "does not say"},
 	} {
 		r := newRemovalRig(t, false)
@@ -125,6 +132,9 @@ func TestARemovedNodesDirectoryIsDeletableOnlyIfNothingNeedsIt(t *testing.T) {
 		got := JudgeRemoved(survey, DescribeNodes(survey, survey.Latest))
 		if len(got) != 1 || got[0].Deletable != (c.want == "") || !strings.Contains(fmt.Sprint(got), c.want) {
 			t.Errorf("%s: got %v, want the reason %q", name, got, c.want)
+		}
+		if strings.Contains(fmt.Sprint(got), "delete its") {
+			t.Errorf("%s: got %v, which advises deleting the directory", name, got)
 		}
 	}
 }
