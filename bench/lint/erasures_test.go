@@ -31,6 +31,7 @@ var erasers = map[string]struct {
 	"node/store.CloseStopped":   {1, temporary},
 	"node/store.EndRecovery":    {1, temporary},
 	"node/status.RunMeasuring":  {1, temporary},
+	"node/disk.changeFamily":    {1, temporary},
 	"node/offline.Run":          {1, temporary},
 	"node/wal.KeepSpare":        {1, "the spare is no part of the log"},
 	"node/wal.DropSpare":        {2, "the spare is no part of the log"},

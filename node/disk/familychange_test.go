@@ -288,16 +288,35 @@ func TestACopyIsSetAsideBeforeItIsWiped(t *testing.T) {
 
 // A replica that is corrupt at a start knows only an epoch, which says nothing about a loss before that start.
 func TestTheEndOfAnUnreadCopyComesFromItsFiles(t *testing.T) {
-	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
-	stored := startDisk(t, w)
-	entries := nodetest.Log(0, 1, 5, 1)
-	aside := store.Part{Change: store.FlushCopy, AtOnce: true, Aside: true, AsideEnd: shard.Position{Epoch: 99}}
-	w.Disk <- []store.Part{store.EntriesPart(nodetest.EmptyCopy(w.DB, 0), entries, true, 1), aside}
-	awaitReports(t, stored, 2)
+	for _, newestIsReadable := range []bool{true, false} {
+		w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+		stored := startDisk(t, w)
+		entries := nodetest.Log(0, 1, 8, 1)
+		target := nodetest.EmptyCopy(w.DB, 0)
+		flush := store.Part{Change: store.FlushCopy, AtOnce: true}
+		for _, some := range [][]shard.Entry{entries[:5], entries[5:]} {
+			w.Disk <- []store.Part{store.EntriesPart(target, some, true, 1)}
+			awaitReports(t, stored, 1)
+			nodetest.AwaitRocksDB(t, &w.Storage)
+			w.Disk <- []store.Part{flush}
+			awaitReports(t, stored, 1)
+		}
 
-	want := shard.Position{Epoch: entries[4].Epoch, LSN: 5}
-	if copies := *w.Aside.Load(); len(copies) != 1 || copies[0].End != want {
-		t.Errorf("got the dropped copies %+v, want one that ends at %v", copies, want)
+		want := shard.Position{Epoch: entries[7].Epoch, LSN: 8}
+		if !newestIsReadable {
+			tables, _ := filepath.Glob(filepath.Join(w.Config.Data, "*.sst"))
+			if err := os.Truncate(tables[len(tables)-1], 10); err != nil {
+				t.Fatal(err)
+			}
+			want.LSN = 5
+		}
+
+		flush.Aside, flush.AsideEnd = true, shard.Position{Epoch: 99}
+		w.Disk <- []store.Part{flush}
+		awaitReports(t, stored, 1)
+		if copies := *w.Aside.Load(); len(copies) != 1 || copies[0].End != want {
+			t.Errorf("got the dropped copies %+v, want one that ends at %v", copies, want)
+		}
 	}
 }
 
