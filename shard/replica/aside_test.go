@@ -52,3 +52,12 @@ func TestAWitnessThatMissedAnEpochSetsItsSuffixAside(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEmptySuffixIsNotSetAside(t *testing.T) {
+	next := &NewView{View: shard.View{Epoch: 4, Backup: 1}, Tenure: shard.Tenure{Unbroken: 1}}
+	_, effects := drive(New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, Marker: 2, Base: 9, End: 9}}, 0),
+		Event{Kind: ViewLearnt, Now: 1, Features: FeaturesOf(shard.NewestVersion), Learnt: next}, Event{Kind: SuffixDropDue})
+	if lastEffect(t, effects, Drop).Aside {
+		t.Error("it is set aside, so the status would point to a copy without users")
+	}
+}

@@ -111,7 +111,9 @@ func suffixFate(r *State, next shard.View) shard.Fate {
 	missedEpoch := r.Keeping.Suffix.Marker+1 < next.Epoch
 	unmatched := r.Tenure.Unbroken > 0 && next.InSync && missedEpoch
 
-	return shard.FateOf(shard.Stake{InTheWay: true, Better: better, Unmatched: unmatched})
+	empty := r.Keeping.Suffix.End == r.Keeping.Suffix.Base
+
+	return shard.FateOf(shard.Stake{Empty: empty, InTheWay: true, Better: better, Unmatched: unmatched})
 }
 
 // prepareSuffix creates an empty column family for a shard that has none, in case this node becomes its witness.
