@@ -109,5 +109,11 @@ func TestAcceptLossNamesTheOfflineCommandIfSalvagingLosesLeast(t *testing.T) {
 	c.stop(0)
 	nodeCommand(t, []string{"accept-loss", "--data", c.dataDirs()[0], "--shards", "0,3"}, 0, "the loss is accepted")
 	c.relaunch(0)
+	c.settle()
+	c.checkAllUsers(t, slices.Concat(early, late))
+
+	// The stale backup's copies cannot be compared with a salvaged log, so they may have users that it lacks.
+	c.awaitAdvice("shard 0 has lost acknowledged writes", "shard 3 has lost acknowledged writes")
+	c.rescueLostWrites()
 	c.awaitHealthyWith(append(early, late...))
 }

@@ -64,9 +64,14 @@ func TestAGarbledLastWriteWaitsForTheOtherReplica(t *testing.T) {
 
 			if peer == "is given up" {
 				c.mustTandem("accept-loss", "--shards", "0", "--force")
-				users = users[:len(users)-1]
 			}
 			c.start(1)
+			if peer == "is given up" { // the write is lost, and survives only in the returning replica's dropped copy
+				c.awaitAdvice("shard 0 has lost acknowledged writes")
+				c.settle()
+				c.checkAllUsers(t, users[:len(users)-1])
+				c.rescueLostWrites()
+			}
 			c.awaitHealthyWith(users)
 		})
 	}
