@@ -38,10 +38,11 @@ const (
 
 // Help returns the details that kong prints for the command.
 func (purgeFlags) Help() string {
-	return "Removes deleted users, and earlier values of changed ones, from the files of all nodes. It waits for the " +
-		"result, usually for 20 s or more, and reports on each node. Exit code: 0 all nodes purged, 1 a node is not " +
-		"purged, 2 all nodes purged, but the data may remain in retained events or in the listed paths, such as " +
-		"set-aside stores and dropped copies that are still needed, 3 the gateway cannot be queried."
+	return "Removes deleted users, and earlier values of changed ones, from the files of all nodes that are in the " +
+		"cluster. It waits for the result, usually for 20 s or more, and reports on each node. Exit code: 0 all " +
+		"nodes purged, 1 a node is not purged, 2 all nodes purged, but the data may remain in retained events or in " +
+		"the listed paths, such as set-aside stores and dropped copies that are still needed, 3 the gateway cannot " +
+		"be queried."
 }
 
 // Run runs "tandem purge".
@@ -125,18 +126,23 @@ func printPurge(out io.Writer, result api.ClusterPurge) {
 			purged++
 		}
 
-		details := []string{}
+		// A node may have spared many copies, so each part of its detail and each path gets a row.
+		var details []string
 		if n.Detail != "" {
-			details = append(details, n.Detail)
+			details = strings.Split(n.Detail, "; ")
 		}
-		if len(n.NotCovered) > 0 {
-			details = append(details, "not covered, so deleted users may remain in: "+strings.Join(n.NotCovered, ", "))
+		for _, place := range n.NotCovered {
+			details = append(details, "not covered, so it may have deleted users: "+place)
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\n", n.Name, n.State, strings.Join(details, "; "))
+		fmt.Fprintf(table, "%s\t%s\t%s\n", n.Name, n.State, strings.Join(details, "\n\t\t"))
 	}
 	_ = table.Flush() // Run reports a failed write
 
-	fmt.Fprintf(out, "\n%d of %d nodes purged\n", purged, len(result.Nodes))
+	except := ""
+	if purgeExitCode(result) == exitNotCovered {
+		except = ", except for what is not covered"
+	}
+	fmt.Fprintf(out, "\n%d of %d nodes purged%s\n", purged, len(result.Nodes), except)
 }
 
 // purgeExitCode returns the exit code for an outcome.

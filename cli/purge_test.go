@@ -62,7 +62,7 @@ func TestPurgeCommandOutcomes(t *testing.T) {
 		"a node is down":     {[]any{purgeStates("purged", "unreachable")}, nil, 1, "db-1  unreachable  why"},
 		"a node fails":       {[]any{purgeStates("purged", "failed")}, []string{"-o", "json"}, 1, `"state":"failed"`},
 		"the time is up":     {[]any{purgeStates("purged", "running")}, []string{"--wait", "0s"}, 1, "1 of 2 nodes purged"},
-		"a set-aside store":  {[]any{`{"nodes":[{"name":"db-0","state":"purged","notCovered":["data/x"]}]}`}, nil, 2, "data/x"},
+		"a set-aside store":  {[]any{`{"nodes":[{"name":"db-0","state":"purged","notCovered":["data/x"]}]}`}, nil, 2, "data/x\n\n1 of 1 nodes purged, except"},
 		"the wrong role":     {[]any{403}, nil, 3, "--token"},
 		"an earlier release": {[]any{404}, nil, 3, "404"},
 		"no gateway":         {[]any{"{}"}, nil, 3, "is not a gateway"},

@@ -79,7 +79,7 @@ func (c *testCluster) rescueLostWrites() {
 		c.awaitAdvice("DEGRADED", "`tandem-node export '"+dir+"' FILE`", "`tandem-node forget '"+dir+"'`")
 		file := filepath.Join(c.t.TempDir(), "users.ndjson")
 		nodeCommand(c.t, []string{"export", dir, file}, 0, "wrote")
-		c.mustTandem("import", file, "--on-conflict", "skip")
+		c.mustTandem("import", file, "--on-conflict", "skip", "--keep-created")
 		nodeCommand(c.t, []string{"forget", dir}, 0, "deleted")
 	}
 }

@@ -18,6 +18,9 @@ import (
 //   - A former store is a whole store that a new one has replaced.
 //   - A former copy is what the node's current store still has of a shard in which it has no replica.
 
+// importCommand brings back the users of an exported copy that the cluster lacks.
+const importCommand = "`tandem import FILE --on-conflict skip --keep-created`"
+
 // uncertainCopies returns a node's dropped copies that may or may not have lost writes.
 func uncertainCopies(status textapi.Status) []textapi.AsideCopy {
 	isCertain := func(c textapi.AsideCopy) bool { return c.Leftover || c.LostWrites }
@@ -34,7 +37,7 @@ func lostWriteFindings(status textapi.Status) (findings []api.Finding) {
 		what := fmt.Sprintf("shard %d has lost acknowledged writes, because it continued from an outdated or salvaged "+
 			"copy; %s keeps them in %s", c.Shard, status.Node, c.Path)
 		action := fmt.Sprintf("on %s, run `tandem-node export %s FILE`; review the file, bring missing users "+
-			"back with `tandem import FILE --on-conflict skip`, and repeat lost updates and deletes; then run "+
+			"back with "+importCommand+", and repeat lost updates and deletes; then run "+
 			"`tandem-node forget %[2]s`. Until then the copy takes %d KiB, and no purge erases its deleted users",
 			status.Node, shell.Quote(c.Path), c.Bytes>>10)
 		findings = append(findings, degraded(what, action))
@@ -135,7 +138,7 @@ func droppedCopyHints(status textapi.Status) []string {
 	}
 
 	return []string{fmt.Sprintf("%s keeps dropped copies (%d), the oldest in %s %s: after a loss, "+
-		"bring their users back with `tandem-node export DIR FILE` and `tandem import FILE --on-conflict skip`",
+		"bring their users back with `tandem-node export DIR FILE` and "+importCommand,
 		status.Node, len(copies), oldest.Path, stays)}
 }
 

@@ -37,7 +37,7 @@ func leftOutAction(n api.NodeOverview, down bool) string {
 		return "a recovery has left " + n.Name + " out; keep any directory that it has, and " + bestCopyAdvice
 	case n.Forked:
 		return "stop " + n.Name + ", move its data directory away, and start it with an empty one. Then bring the lost " +
-			"users back with `tandem-node export DIR FILE` and `tandem import FILE --on-conflict skip`"
+			"users back with `tandem-node export DIR FILE` and " + importCommand
 	}
 
 	start := "start"

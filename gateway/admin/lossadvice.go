@@ -169,6 +169,6 @@ func exportAdvice(v LossReport, store string) string {
 	}
 
 	return fmt.Sprintf("the best copy is in a store of %s that cannot return, because %s: %s. Once the shards are "+
-		"served, `tandem import FILE --on-conflict skip` brings the missing users back. After the export, ",
+		"served, "+importCommand+" brings the missing users back. After the export, ",
 		v.best.Node, v.choice.Obstacle, export)
 }

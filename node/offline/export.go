@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"math"
 	"os"
@@ -23,7 +24,8 @@ const exportHelp = "When a node drops a replica or a witness's writes that may h
 	"it keeps the files for a while in a directory named dropped-…; see setAside in STATUS. This command writes " +
 	"their readable users to a file for \"tandem import\". The node may be running. It also reads a whole store " +
 	"that is stopped or set aside.\n\n" +
-	"The users may be outdated, or deleted since. Review the file, and import it with --on-conflict skip."
+	"The users may be outdated, or deleted since. Review the file, and import it with " +
+	"--on-conflict skip --keep-created."
 
 // Export holds the arguments of "node export".
 type Export struct {
@@ -61,6 +63,9 @@ func (c Export) Run(out io.Writer) error {
 	defer store.CloseStopped(source)
 
 	file, err := os.OpenFile(c.File, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("nothing was exported, because %s exists: choose a new file for each copy", c.File)
+	}
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"tandem/node/nodetest"
@@ -27,6 +28,10 @@ func TestACopyThatIsSetAsideCanBeExportedAndForgotten(t *testing.T) {
 	}
 	if text, _ := os.ReadFile(export.File); bytes.Count(text, []byte("\n")) != 8 {
 		t.Errorf("got %s, want the 5 users of the replica and the 3 of the suffix", text)
+	}
+
+	if err := export.Run(io.Discard); err == nil || !strings.Contains(err.Error(), "nothing was exported") {
+		t.Errorf("exporting to the same file again: got the error %v", err)
 	}
 
 	for i, path := range []string{w.Config.Data, dir + "/..", dir + "/", dir} {

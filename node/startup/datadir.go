@@ -60,8 +60,8 @@ func checkOpeningSpace(dir string) error {
 	}
 	c := slices.MaxFunc(copies, func(a, b store.AsideCopy) int { return cmp.Compare(a.Bytes, b.Bytes) })
 
-	return fmt.Errorf("%w; %d KiB are taken because %s", err, c.Bytes>>10,
-		textapi.WhyKept(c.Path, c.Shard, c.Kind == replica.Proof))
+	return fmt.Errorf("%w, and up to %d KiB to accept writes; free other files if you can; %d KiB are taken because %s",
+		err, shard.WriteReserve>>10, c.Bytes>>10, textapi.WhyKept(c.Path, c.Shard, c.Kind == replica.Proof))
 }
 
 // loadDataDir returns the data directory's file names, and its corruption marks, which record the shards that are known

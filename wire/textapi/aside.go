@@ -27,6 +27,6 @@ func WhyKept(path string, s int, lostWrites bool) string {
 		reason = fmt.Sprintf("has writes that shard %d has lost", s)
 	}
 
-	return fmt.Sprintf("a dropped copy %s: `tandem-node export %s FILE` saves its users, and `tandem-node forget %[2]s` "+
-		"then deletes it", reason, shell.Quote(path))
+	return fmt.Sprintf("a dropped copy %s: `tandem-node export %s FILE` saves its users for an import, and "+
+		"`tandem-node forget %[2]s` deletes it", reason, shell.Quote(path))
 }
