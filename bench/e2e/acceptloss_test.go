@@ -69,7 +69,9 @@ func TestAcceptLossKeepsAnIntactBackupOverACorruptLeader(t *testing.T) {
 	c.acceptLoss(80, "--shards=", "--shards")
 	c.acceptLoss(0, "--shards 3", "Shard 3 continues")
 	c.acceptLoss(0, "", "Shard 0 continues")
-	c.awaitHealthyWith(append(early, c.usersOf(late, 1, 2)...))
+	c.awaitAdvice("shard 0 has lost acknowledged writes") // the late users are readable in the corrupt copy
+	c.forgetLostWrites()
+	c.checkAllUsers(t, append(early, c.usersOf(late, 1, 2)...))
 	c.acceptLoss(0, "", "Nothing to accept")
 }
 

@@ -83,3 +83,20 @@ func (c *testCluster) rescueLostWrites() {
 		nodeCommand(c.t, []string{"forget", dir}, 0, "deleted")
 	}
 }
+
+// forgetLostWrites deletes the dropped copies that have lost writes, until the cluster is healthy. A test cannot know
+// them all, because on a busy machine a failover before the loss may have left a witness's suffix.
+func (c *testCluster) forgetLostWrites() {
+	c.t.Helper()
+	c.settle()
+
+	awaitText(c.t, "gateway status", func() (string, error) {
+		copies, _ := filepath.Glob(filepath.Join(c.plan.Dir, "db-*", "dropped-*-lost-writes-*"))
+		for _, dir := range copies {
+			nodeCommand(c.t, []string{"forget", dir}, 0, "deleted")
+		}
+		_, text := runGatewayStatus(c.t, c.plan.HTTP)
+
+		return text, nil
+	}, "HEALTHY")
+}

@@ -190,7 +190,7 @@ func TestReservationsAreCheckedAfterASalvage(t *testing.T) {
 	c.relaunch(1)
 	c.settle()
 	c.awaitConstraint(func(u textapi.Constraint) bool { return isVerified(u) && u.Since > before.Since })
-	c.awaitAdvice("HEALTHY")
+	c.forgetLostWrites()
 	c.readAll(t, c.usersOf(users, 1, 2))
 
 	left, _ := c.sort(t, users, http.StatusNotFound)

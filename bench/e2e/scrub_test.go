@@ -202,6 +202,6 @@ func TestOutOfSyncReplicaCanBeKept(t *testing.T) {
 	nodeCommand(t, append(discard, "0", "--force"), 0, "discarded")
 	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "start all nodes")
 	c.launchNodes()
-	c.awaitAdvice("HEALTHY")
+	c.forgetLostWrites()
 	c.readAll(t, users)
 }
