@@ -117,6 +117,9 @@ func TestAdviceWhenEveryRaftStateIsCorrupt(t *testing.T) {
 		nodeCommand(t, []string{"accept-loss", "--data", dir}, 0, "the loss is accepted")
 	}
 	c.launchNodes()
+
+	// Each backup has kept its corrupt copy while its leader was corrupt too, and has only now set it aside.
+	c.awaitAdvice("shard 0 has lost acknowledged writes")
 	c.forgetLostWrites()
 	c.checkAllUsers(t, users)
 }

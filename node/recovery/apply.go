@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/capability"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
@@ -110,9 +111,28 @@ func savedState(p Plan) []views.SavedEntry {
 	recovery := views.Recovery{Known: p.Known, Winners: p.Winners, Epoch: p.Epoch, Topology: p.Topology, Pairs: p.Pairs}
 	for _, f := range p.Stores {
 		recovery.Members = append(recovery.Members, f.Member)
+		recovery.Version = max(recovery.Version, versionBehind(f.Identity.Format))
 	}
 
 	return views.RecoveredEntries(p.Layout, recovery)
+}
+
+// versionBehind returns the protocol version whose activation gives a store its format, or 0. Without it, a cluster
+// that has lost every Raft state would begin at the oldest protocol, which erases a corrupt copy without an answer
+// (rule R74).
+func versionBehind(format int) uint64 {
+	switch {
+	case format >= store.SparseIndexFormat:
+		return capability.SparseIndexes
+	case format >= store.FieldIndexFormat:
+		return capability.FieldIndexes
+	case format >= store.OverlapFormat:
+		return capability.OverlappingWrites
+	case format >= store.StagingFormat:
+		return capability.StagedSnapshots
+	}
+
+	return 0
 }
 
 // rewrite gives the current store of a directory a new Raft state, and marks the replicas that failed verification as

@@ -14,6 +14,9 @@ type Recovery struct {
 	Winners []shard.Winner // for each shard, the node that will lead it
 	Epoch   uint64         // the epoch of all recovered views, from shard.RecoveryEpoch
 
+	// Version is a protocol version that is known to have been active, even if no store has its cluster state; or 0.
+	Version uint64
+
 	// These fields may be zero if the cluster's nodes have never changed.
 	Topology shard.Topology // the last known topology, with a slot for each of Members
 	Pairs    [][2]int       // for each shard, the result of shard.LastPair
@@ -33,7 +36,7 @@ type Recovery struct {
 func RecoveredEntries(l shard.Layout, r Recovery) []SavedEntry {
 	state := State{
 		Index:   r.Epoch,
-		Version: InitialVersion,
+		Version: max(r.Version, InitialVersion),
 		Members: slices.Clone(r.Members),
 		Starts:  make([]Start, len(r.Members)),
 		Speaks:  make([]uint64, len(r.Members)),
