@@ -10,7 +10,7 @@ import "tandem/shard"
 //  3. Whatever would erase the copy, be it time, a purge or a short disk, passes that answer to shard.FateOf
 //     (DroppedStake).
 
-// AnswerLife is the default of how long after its question a leader's answer is current.
+// AnswerLife is how long after its question an answer about a dropped copy is current, as is answerLife by default.
 const AnswerLife = StallFor / 10
 
 // Verdict is what a node says of another's dropped copy. It is zero unless that node leads and serves the shard.
