@@ -50,8 +50,12 @@ func (w *simWorld) checkErasure(n *simNode, e *replica.Event, before *replica.St
 	s, d := before.Shard, n.disk.shards[before.Shard]
 	end := shard.Position{Epoch: shard.EpochAt(before.Log.History, before.Log.Submitted), LSN: before.Log.Submitted}
 	isFormerWitness := e.Kind == replica.SuffixDropDue || e.Kind == replica.ServingConfirmed
-	if end.LSN == 0 && isFormerWitness {
+	if k := before.Keeping; end.LSN == 0 && isFormerWitness && k != nil {
 		end = d.suffixEnd()
+		if k.Stored < k.Submitted && k.Suffix.End == k.Suffix.Base { // the disk has yet to store that it is empty
+			w.countRare(emptiedSuffixOnDisk, end.LSN > 0)
+			end = shard.Position{}
+		}
 	}
 	if end.LSN == 0 {
 		return

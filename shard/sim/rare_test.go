@@ -32,9 +32,13 @@ const (
 	leftoverOnWitness    rare = "a learner with a leftover copy is also the witness"
 	stepsAfterStall      rare = "a write of unique values is late after the takeover from a stalled disk"
 	manyWitnessedBatches rare = "many batches of writes end while a shard has a witness"
+	revealedByLateLease  rare = "only a lease that has expired reveals a new leader's writes"
+	emptiedSuffixOnDisk  rare = "an empty suffix is dropped while a slow disk still has the one before"
+	releaseMeetsCancel   rare = "a move releases its witness just after it was cancelled"
+	copyBeforeRecovery   rare = "a node has a stale copy from before a recovery"
 )
 
-// rareRuns has a run on the newest protocol for each situation.
+// rareRuns has a run for each situation, on the newest protocol if that can reach it.
 var rareRuns = map[rare]run{
 	displacerLosesRaft:   {options: product, seed: 218},
 	repairOfDeposed:      {options: product, seed: 108086391056906330},
@@ -51,6 +55,10 @@ var rareRuns = map[rare]run{
 	leftoverOnWitness:    {options: withResize, seed: 4505402696182558},
 	stepsAfterStall:      {options: withUniqueArrays, seed: 67553994410557609},
 	manyWitnessedBatches: {options: withUniqueArrays, seed: 4503599627370532},
+	revealedByLateLease:  {options: withResize | withFeed | withIndex | withAttributes | withUnique, seed: 1846281923266},
+	emptiedSuffixOnDisk:  {options: withSlowness | withFeed | withIndex | withAttributes | withUnique, seed: 1945066171087},
+	releaseMeetsCancel:   {options: protocol6 | withResize, seed: 1884936628929},
+	copyBeforeRecovery:   {options: withSlowness, seed: 1799326808061},
 }
 
 // TestSimRareSituations requires that each recorded run passes, and still reaches its situation. A change of the
