@@ -11,15 +11,18 @@ import (
 
 // After start-up, only package replicas opens scans of a shard's column family. Other packages get their scans from the
 // replica's loop. The exception is replicas.SendSuffix, which opens its own scan of a suffix that no longer changes, and
-// checks that the scan shows exactly that suffix. Other callers read a database of their own.
+// checks that the scan shows exactly that suffix. And disk.changeFamily reads the end of a copy that it is about to
+// replace itself. Other callers read a database of their own.
 func TestOnlyReplicaLoopsUseColumnFamilies(t *testing.T) {
 	allowed := map[string][]string{
 		"store.OpenScan": {"startup/replicas.go", "replicas/effects.go", "replicas/scan.go", "offline/acceptloss.go",
 			"replicas/witness.go", "replicas/readback.go", "offline/export.go"},
-		"store.OpenRawScan":  {"replicas/scan.go"},
-		"store.CachedUser":   {"replicas/replica.go"},
-		"store.GetUser":      {"replicas/fetch.go"},
-		"store.ReadLeftover": {"offline/leftover.go", "offline/export.go", "offline/copies.go", "status/copies.go"},
+		"store.OpenRawScan": {"replicas/scan.go"},
+		"store.CachedUser":  {"replicas/replica.go"},
+		"store.GetUser":     {"replicas/fetch.go"},
+		"store.ReadLeftover": {"offline/leftover.go", "offline/export.go", "offline/copies.go", "status/copies.go",
+			"disk/familychange.go"},
+		"store.ReadEnd": {"disk/familychange.go"},
 	}
 	for name, text := range sources(t) {
 		for what, files := range allowed {
