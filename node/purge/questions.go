@@ -33,10 +33,9 @@ func RunQuestions(wiring *bus.Wiring) {
 	awaited := map[int]bool{} // by node
 
 	for {
-		copies := *wiring.Aside.Load()
-
 		select {
 		case <-ticks.C:
+			copies := *wiring.Aside.Load()
 			for node, slot := range wiring.Roster.Load().Slots {
 				subjects := subjectsFor(node, copies, *wiring.Answers.Load(), host.Clock())
 				if slot.Status != shard.SlotEmpty && len(subjects) > 0 && !awaited[node] {
@@ -47,7 +46,8 @@ func RunQuestions(wiring *bus.Wiring) {
 
 		case result := <-results:
 			delete(awaited, result.node)
-			wiring.Answers.Store(new(mergeAnswers(*wiring.Answers.Load(), result, copies)))
+			merged := mergeAnswers(*wiring.Answers.Load(), result, *wiring.Aside.Load())
+			wiring.Answers.Store(&merged)
 		}
 	}
 }
