@@ -109,7 +109,7 @@ func TestARemovedNodesDirectoryIsDeletableOnlyIfNothingNeedsIt(t *testing.T) {
 		"a leftover without an answer": {withAside(textapi.AsideCopy{Leftover: true, Needed: true}), "a dropped copy"},
 		"its address is taken":         {responding("STATUS", textapi.Status{Node: "db-4", Removed: new(true)}), "another process"},
 		"its name is taken":            {responding("STATUS", textapi.Status{Node: "db-3"}), "does not say that it was removed"},
-		"a suffix":                     {responding("COPIES", witnessed), "as the witness of shard 2"},
+		"a suffix":                     {responding("COPIES", witnessed), "witnessed writes to shards 2"},
 
 		"unserved":             {stopLeader, "shard 3 is not served follow"},
 		"stopped and unserved": {func(r removalRig) { stop(r); stopLeader(r) }, "shard 3 is not served follow"},
