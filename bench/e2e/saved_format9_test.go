@@ -7,16 +7,28 @@ import (
 
 	"tandem/bench/check"
 	"tandem/gateway/api"
+	"tandem/node/store"
 )
 
 // Without db-1's directory, the last changes to the indexed fields of the shards that it led are only in db-0's
 // suffixes.
 func TestSavedFormat9KeepsFieldIndexes(t *testing.T) {
 	t.Parallel()
+	checkSavedFieldIndexes(t, 9, "backup-format-3-cabe7a33", 35)
+}
+
+// checkSavedFieldIndexes starts the saved cluster of a format, with and without db-1's directory. backup and changes are
+// the arguments of continuesSavedBackup.
+func checkSavedFieldIndexes(t *testing.T, format int, backup string, changes int) {
 	for name, losesLeader := range map[string]bool{"all nodes": false, "without db-1": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			plan, users := unpackSaved(t, 9)
+			plan, users := unpackSaved(t, format)
+			for _, node := range plan.Names {
+				if got, err := store.CheckFormat(filepath.Join(plan.Dir, node)); err != nil || got != format {
+					t.Fatalf("%s: got format %d (error: %v), want %d", node, got, err, format)
+				}
+			}
 			if losesLeader {
 				succeed(t, os.RemoveAll(filepath.Join(plan.Dir, "db-1")))
 			}
@@ -25,9 +37,12 @@ func TestSavedFormat9KeepsFieldIndexes(t *testing.T) {
 			c.hasSavedUsers(t, users)
 			c.hasSavedIndexes(t, users)
 			c.servesFromIndexes(t, c.savedResponses(t, "lists.json"))
+			if format >= store.SparseIndexFormat {
+				c.scansForMissingValues(t, c.savedResponses(t, "sparse.json"))
+			}
 			if !losesLeader {
-				c.hasSavedEvents(t, 9)
-				c.continuesSavedBackup(t, "backup-format-3-cabe7a33", 35)
+				c.hasSavedEvents(t, format)
+				c.continuesSavedBackup(t, backup, changes)
 			}
 			c.hasSavedConstraints(t, users, 2)
 			c.acceptsSavedETag(t, users["u1"])
