@@ -20,7 +20,7 @@ import (
 // AsidePruning is what decides the fate of the dropped copies.
 type AsidePruning struct {
 	Answers map[string]replica.LeaderAnswer // by path
-	Clock   func() int64                    // the clock of their times
+	Clock   func() int64                    // the clock on which they expire
 
 	// The reasons to erase a copy.
 	Ages      shard.Ages

@@ -74,8 +74,11 @@ func TestACopyWithLostWritesStaysSoWithoutAnAnswer(t *testing.T) {
 
 	kept, _ := pruneWith(t, dir, answerOf(2, false, pruneTime+1), AsidePruning{Shortfall: 1})
 	want := filepath.Join(dir, "dropped-20260102T150405.000Z-4.12-lost-writes-shard-07")
-	if len(kept) != 1 || kept[0].Path != want || kept[0].Shard != 7 || kept[0].End != (shard.Position{Epoch: 4, LSN: 12}) {
-		t.Errorf("got %+v, want %s", kept, want)
+	if len(kept) != 1 || kept[0].Path != want {
+		t.Fatalf("got %+v, want %s", kept, want)
+	}
+	if c := kept[0]; c.Shard != 7 || c.End != (shard.Position{Epoch: 4, LSN: 12}) {
+		t.Errorf("got shard %d and the end %v, want those in the name", c.Shard, c.End)
 	}
 }
 

@@ -95,7 +95,8 @@ func (w *simWorld) tendDropped(n *simNode, c *simDropped) {
 // askAbout asks another node for its verdict on a dropped copy. Some responses take longer than they are current.
 func (w *simWorld) askAbout(n, other *simNode, c *simDropped) {
 	r := other.replicas
-	reachable := other.up && !other.paused && !w.cut[n.number][other.number] && !w.cut[other.number][n.number]
+	partitioned := w.cut[n.number][other.number] || w.cut[other.number][n.number]
+	reachable := other.up && !other.paused && !partitioned
 	if !reachable || r[c.shard] == nil || c.kind == replica.Proof {
 		return
 	}
