@@ -39,6 +39,7 @@ type downtime struct {
 	known string        // the node's address in the roster, if any
 	err   error         // the error with which requests fail until the link is connected again
 
+	fellSilent       bool // the last connection has timed out, and no dial has failed since
 	isPersistent     bool // the link has been down for so long that its node counts as unreachable
 	omitsIncarnation bool // the next handshake does not name the cluster that the gateway serves
 }
@@ -106,6 +107,7 @@ func runLink(router *Router, link *Link) {
 			lifetime = down.since.Sub(connected)
 		}
 
+		down.fellSilent = lifetime > 0 && (errors.Is(err, errSilent) || isTimeout(err))
 		if !host.IsClosed(link.retired) {
 			down = awaitRedial(router, link, down, err, lifetime)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"syscall"
 	"time"
 
 	"tandem/internal/host"
@@ -43,12 +44,23 @@ type Conn struct {
 // It may also be wire.ErrFrame, wire.ErrChecksum or an I/O error.
 func Dial(names host.Names, timeout time.Duration, greeting func() shard.Greeting, nodeName string,
 	source certs.Source) Conn {
+	return Redial(false, names, timeout, greeting, nodeName, source)
+}
+
+// Redial is Dial for a caller that knows whether its last connection has just fallen silent. If a dial works right after
+// that, the path may drop large packets, so both ends then send small ones. The kernel would need seconds to try that.
+func Redial(fellSilent bool, names host.Names, timeout time.Duration, greeting func() shard.Greeting, nodeName string,
+	source certs.Source) Conn {
 	address, err := names.Next(timeout)
 	if err != nil {
 		return Conn{Err: err}
 	}
 
-	raw, err := connect(address, timeout, nodeName, source)
+	dialer := net.Dialer{Timeout: timeout}
+	if fellSilent {
+		dialer.Control = useSmallSegments
+	}
+	raw, err := connect(dialer, address, nodeName, source)
 	if err != nil {
 		names.Tell(address, err)
 		return Conn{Err: err}
@@ -86,22 +98,28 @@ func Reach(names host.Names, timeout time.Duration, nodeName string, source cert
 		return Conn{Err: err}
 	}
 
-	raw, err := connect(address, timeout, nodeName, source)
+	raw, err := connect(net.Dialer{Timeout: timeout}, address, nodeName, source)
 	if err != nil {
 		return Conn{Err: err}
 	}
 	return Conn{Raw: raw, In: bufio.NewReaderSize(raw, readBufferSize)}
 }
 
+func useSmallSegments(_, _ string, c syscall.RawConn) error {
+	const size = 1200 // fits the smallest packets that IPv6 allows
+
+	return c.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, size) })
+}
+
 // connect opens a TCP connection and, if source is enabled, secures it with TLS.
-func connect(address string, timeout time.Duration, nodeName string, source certs.Source) (net.Conn, error) {
-	raw, err := net.DialTimeout("tcp", address, timeout)
+func connect(dialer net.Dialer, address, nodeName string, source certs.Source) (net.Conn, error) {
+	raw, err := dialer.Dial("tcp", address)
 	if err != nil || !source.On() {
 		return raw, err
 	}
 
 	conn := certs.Call(source, raw)
-	_ = conn.SetDeadline(time.Now().Add(timeout))
+	_ = conn.SetDeadline(time.Now().Add(dialer.Timeout))
 	if err := authenticate(conn, source.Now().Who, nodeName); err != nil {
 		conn.Close()
 		return nil, err
