@@ -65,7 +65,7 @@
 // gets stored if the shard is served and in sync. Version 8 has the same frames, and allows unique arrays.
 // Version 9 adds the fields replaced, indexrevision, indexed and index, for indexes on any field.
 // Version 10 responds to that fetch with served instead, and adds its field at. It also adds sync to leaseping,
-// and the fields of a search of several shards.
+// and the fields of a search of several shards. Version 11 has the same frames, and two more bits of state.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the

@@ -57,6 +57,8 @@ const (
 	ThreePings          = 10 // during an operation, each node pings three others
 	NestedIndexes       = 10 // a nested attribute can have an index
 	SparseIndexes       = 10 // a new index on an attribute has no record for a user who lacks it
+
+	WitnessPings = 11 // a backup that is out of sync and its witness ping each other
 )
 
 // Capabilities of a connection, which has those of the version that it has negotiated. Kinds and fields are those of
