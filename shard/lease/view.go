@@ -29,6 +29,7 @@ func onViews(p *Session, e *Event, preferred []int, out []Effect) []Effect {
 
 		switch {
 		case !s.Known || v.Epoch > s.View.Epoch:
+			recordDrop(p, s, v, e.Now)
 			adoptView(p, s, v, learner, e.Now)
 
 			// The learner has no role in v, and would drop the copy that its leader is filling if it saw v. It gets an
@@ -56,6 +57,7 @@ func replacePeerStore(p *Session, store uint64) {
 	p.PeerStalled = false
 	p.Pinged = 0
 	p.Uncovered = 0
+	p.Conduct.Lapses.Until = 0 // as after a restart
 }
 
 // adoptView makes v a shard's current view. v is the first view that this process learns, or later than the known one.

@@ -53,11 +53,12 @@ func trackCatchUp(r *State) {
 }
 
 // throttle decides whether new writes must be held back now, so that a repair can catch up. Writes are held back only
-// if the backup could be readmitted now: it grants leases, and its backoff has ended.
+// if the backup could be readmitted now: it grants leases, and is not kept out.
 func throttle(r *State, now int64) {
 	c := &r.Repair.CatchUp
 
-	c.Holds = c.Throttled && now < c.NextAdmission && grantsLeases(r, now) && now >= r.Backoff.Until
+	mayReturn := grantsLeases(r, now) && !r.KeptOut
+	c.Holds = c.Throttled && now < c.NextAdmission && mayReturn
 	if !c.Holds {
 		c.NextAdmission = now + ThrottleFor
 	}
