@@ -9,7 +9,7 @@ import (
 func (w *simWorld) drawTiming(n *simNode) lease.Timing {
 	t := lease.DefaultTiming()
 	t.AloneAfter = w.plan.aloneAfter
-	if w.plan.movable { // shorten the wait before handovers, which moves depend on
+	if w.plan.movable && !w.options.has(straggler) { // shorten the wait before handovers, which moves depend on
 		t.SteadyFor = 250 * ms
 	}
 	if w.plan.unequal && !n.shortens && w.times.IntN(3) > 0 {

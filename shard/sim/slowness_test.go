@@ -1,6 +1,9 @@
 package sim
 
-import "math/rand/v2"
+import (
+	"math/rand/v2"
+	"slices"
+)
 
 // This file has the ways in which all machines can be slow (rule R30). With the option slow, one fault meets them, and
 // the run checks liveness (slow_test.go). With withSlowness, they add to the many faults of a run that checks safety.
@@ -35,7 +38,7 @@ func planSlowness(o options, seed uint64, p plan) plan {
 	}
 
 	rng := rand.New(rand.NewPCG(seed, 107))
-	p.slowness = slowPlan{kind: drawOne(rng, slownesses...), by: (30 + rng.Int64N(170)) * ms}
+	p.slowness = slowPlan{kind: drawOne(rng, slices.Concat(slownesses, stragglings)...), by: (30 + rng.Int64N(170)) * ms}
 	p.length *= 2
 	p.every = max(p.every, 400*ms)
 
@@ -58,6 +61,11 @@ func (w *simWorld) beginSlowness() {
 	}
 	w.tracef("FAULT %s, by %d ms", kind, by/ms)
 	w.counters["slowness: "+string(kind)]++
+
+	if slices.Contains(stragglings, kind) {
+		w.sicken(w.nodes[w.rng.IntN(w.plan.layout.Nodes)])
+		return
+	}
 
 	runs := 10*ms + w.delay(by/2)
 	if kind == inTurn {
@@ -118,7 +126,7 @@ func (w *simWorld) endSlowness() {
 
 	w.isSlow = false
 	for _, n := range w.nodes {
-		n.disk.extra = 0
+		n.disk.extra, n.distance, n.choked = 0, 0, false
 		clear(w.slow[n.number])
 	}
 }

@@ -49,6 +49,8 @@ func (w *simWorld) fixedVersion() uint64 {
 		return capability.UniqueElements
 	case w.options.has(protocol9):
 		return capability.FieldIndexes
+	case w.options.has(protocol10):
+		return capability.ThreePings
 	}
 
 	return shard.NewestVersion
