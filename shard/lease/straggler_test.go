@@ -235,3 +235,13 @@ func TestBackupPingsItsWitnessFromProtocol11(t *testing.T) {
 		}
 	}
 }
+
+func TestStragglerIsNeededIfOnlyAnotherNodeIsPrompt(t *testing.T) {
+	w := sicken(t)
+	p := w.sessions[1]
+	p.Prompt = 1 << 3
+
+	if keepsOut(p, &p.Shares[0], w.now) {
+		t.Error("the backup is kept out, although its witness is not prompt")
+	}
+}
