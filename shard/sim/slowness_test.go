@@ -38,7 +38,10 @@ func planSlowness(o options, seed uint64, p plan) plan {
 	}
 
 	rng := rand.New(rand.NewPCG(seed, 107))
-	p.slowness = slowPlan{kind: drawOne(rng, slices.Concat(slownesses, stragglings)...), by: (30 + rng.Int64N(170)) * ms}
+	p.slowness = slowPlan{kind: drawOne(rng, slownesses...), by: (30 + rng.Int64N(170)) * ms}
+	if rng.IntN(4) == 0 {
+		p.slowness = slowPlan{kind: drawOne(rng, stragglings...), by: p.slowness.by + 100*ms}
+	}
 	p.length *= 2
 	p.every = max(p.every, 400*ms)
 
