@@ -75,7 +75,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build macos install uninstall deb run verify bench compare overload chaos slowness soak drill resize build-release upgrade test unit-test smoke-test container-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim sim-all sim-search planted base-images images build-image release-base-image release-image sbom compose-test images-storage-test install-test deploy-test clean
+.PHONY: help deps test-deps build macos install uninstall deb run verify bench compare overload chaos slowness sickness soak drill resize build-release upgrade test unit-test smoke-test container-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim sim-all sim-search planted base-images images build-image release-base-image release-image sbom compose-test images-storage-test install-test deploy-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -174,9 +174,13 @@ chaos: build ## kill, pause and partition nodes under load 200 times each, then 
 
 slowness: KINDS := kill,term,pause
 slowness: build ## kill, stop and pause the Raft leader and a follower while all nodes are slow, in each of six ways; UNDER=conditions, KINDS=other faults, EACH=count, ARGS=extra flags
+sickness: UNDER := flapping freezes distant starved sick-disk
+sickness: KINDS := none,kill,pause
+sickness: build ## make one node sick in each of five ways, alone and while another is killed or paused; UNDER, KINDS, EACH and ARGS as for slowness
+slowness sickness:
 	@failed=; for condition in $(UNDER); do \
 	  bin/bench chaos --under $$condition --kinds $(KINDS) --each $(or $(EACH),2) --rate 50 --records 500 \
-	    --out $(RESULTS)/slowness/$$condition $(ARGS) || failed="$$failed $$condition"; \
+	    --out $(RESULTS)/$@/$$condition $(ARGS) || failed="$$failed $$condition"; \
 	done; \
 	[ -z "$$failed" ] || { echo "failed under:$$failed"; exit 1; }
 

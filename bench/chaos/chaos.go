@@ -24,7 +24,7 @@ type Command struct {
 	load.Flags
 	Rate          float64  `help:"Operations per second." default:"300"`
 	Each          int      `help:"Number of faults of each kind." default:"200"`
-	Kinds         []string `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), halfway (kill -9 of the gateway while writes wait for a paused node), all (kill -9 of all nodes); noisy (a neighbour takes the CPUs and the disk, then a kill) and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see above). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
+	Kinds         []string `help:"Kinds of fault: kill, term, pause, cut (from peers, both ways), oneway, gateway (cut from the gateway), halfway (kill -9 of the gateway while writes wait for a paused node), all (kill -9 of all nodes), none (only the condition of --under); noisy (a neighbour takes the CPUs and the disk, then a kill) and noisy-stall (all disks are slow, then a kill); double-stall, double-wipe and double-witness, or double for all three (a second fault while a backup is away); disk-…, slow-…, hang-… and lag-sync (see above). disk selects all disk faults that hit one of two replicas, disk-lone those that hit the only replica." default:"kill,term,pause,cut,oneway,gateway,all"`
 	Round         int      `help:"Faults per round. After each round, all users are read back and their histories checked." default:"20"`
 	Nodes         int      `help:"Number of nodes." default:"3"`
 	AloneAfter    string   `name:"alone-after" help:"Value of --alone-after to pass to the nodes; 0 turns witnesses off (default: the nodes' own default)."`
@@ -49,7 +49,7 @@ may then share a value, no free value may be refused, and lookups must agree wit
 A request may be late, but one that fails makes the run exit with 2. Exempt are the faults that stop or cut off
 the gateway or all nodes, and the double-… and disk-lone-… kinds. The summary counts those requests.
 
-` + underHelp + `
+` + underHelp + "\n\n" + sickHelp + `
 
 These kinds combine two faults, and allow late requests even with --strict:
 
@@ -156,6 +156,8 @@ func checkRate(rate float64) error {
 
 // chaosVerdict returns the verdict of a run. planned is the number of faults that the run should have injected.
 func chaosVerdict(r chaosReport, strict bool, planned int) check.Verdict {
+	lateUnder := r.Under.Late > 0 || slices.ContainsFunc(r.Under.Sick, wasWaitedFor)
+
 	switch {
 	case len(r.Wrong) > 0:
 		return check.Verdict{Code: check.ExitWrong, Summary: "FAIL: a correctness check failed", Reasons: r.Wrong}
@@ -169,11 +171,13 @@ func chaosVerdict(r chaosReport, strict bool, planned int) check.Verdict {
 	case len(r.Under.Alone) > 0:
 		summary := "FAIL: shards continued on one disk, although their witnesses were only slow"
 		return check.Verdict{Code: check.ExitAssert, Summary: summary, Reasons: r.Under.Alone}
-	case (strict || r.Under.Late > 0) && len(r.Lagged) > 0:
+	case (strict || lateUnder) && len(r.Lagged) > 0:
 		summary := check.Summaries[check.ExitLagged] + ": " + r.Lagged[0]
 		return check.Verdict{Code: check.ExitLagged, Summary: summary, Reasons: r.Lagged}
-	case r.Under.Late > 0, strict && r.OverBudget > lateUnderNoise(r)+r.lateInDoubles+r.Failures.Exempt[fault.GatewayDown]:
+	case lateUnder, strict && r.OverBudget > lateUnderNoise(r)+r.lateInDoubles+r.Failures.Exempt[fault.GatewayDown]:
 		return check.Verdict{Code: check.ExitBudget, Summary: check.Summaries[check.ExitBudget]}
+	case slices.ContainsFunc(r.Under.Sick, func(s sickRound) bool { return s.Back > s.MaxBack }):
+		return check.Verdict{Code: check.ExitAssert, Summary: "FAIL: a cured node took too long to get back in sync"}
 	case strict && r.UnderNoise != nil && r.UnderNoise.Percent() > maxOneReplicaPercent:
 		return check.Verdict{Code: check.ExitAssert,
 			Summary: "FAIL: shards had no in-sync backup for too long while the disks were slow"}

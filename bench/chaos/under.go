@@ -16,7 +16,7 @@ import (
 
 // UnderFlag is the flag --under of "bench chaos" and "bench upgrade".
 type UnderFlag struct {
-	Under string `help:"Keep all nodes slow during the faults: throttled, in-turn, pauses, slow-disks, uneven-disks or slow-network. See \"bench chaos --help\"." placeholder:"CONDITION"`
+	Under string `help:"Keep all nodes slow during the faults: throttled, in-turn, pauses, slow-disks, uneven-disks or slow-network. In \"bench chaos\", or make one node sick: flapping, freezes, distant, starved or sick-disk. See \"bench chaos --help\"." placeholder:"CONDITION"`
 }
 
 // condition is a value of --under.
@@ -33,9 +33,17 @@ var conditions = map[string]condition{
 	"in-turn":   {cluster.Condition{Run: 40 * ms, Period: 200 * ms, InTurn: true}, 3000 * ms},
 	"pauses": {cluster.Condition{Runs: cluster.Span{Min: 100 * ms, Max: 600 * ms}, Pauses: cluster.Span{Max: 400 * ms}},
 		3000 * ms},
-	"slow-disks":   {cluster.Condition{Sync: cluster.Span{Min: 300 * ms, Max: 300 * ms}}, 0},
+	"slow-disks":   {cluster.Condition{Sync: exactly(300 * ms)}, 0},
 	"uneven-disks": {cluster.Condition{Sync: cluster.Span{Min: 1 * ms, Max: 500 * ms}}, 0},
 	"slow-network": {cluster.Condition{Network: cluster.Span{Min: 30 * ms, Max: 50 * ms}}, 1500 * ms},
+}
+
+// conditionOf returns the meaning of a value of --under, and whether it applies to only one node.
+func conditionOf(name string) (c condition, sick bool) {
+	if sickness, sick := sicknesses[name]; sick {
+		return condition{sickness, 250 * ms}, true
+	}
+	return conditions[name], false
 }
 
 const underHelp = `With --under, all nodes are slow from 4 s before each fault until the shards are back in sync. A fault of one
@@ -54,13 +62,17 @@ func checkUnder(c Command) error {
 	if c.Under == "" {
 		return nil
 	}
-	_, known := conditions[c.Under]
+	under, sick := conditionOf(c.Under)
+	unfit := slices.IndexFunc(c.Kinds, func(kind string) bool { return !slices.Contains(fault.SickKinds, kind) })
 	aloneAfter, err := time.ParseDuration(c.AloneAfter)
 
 	switch {
-	case !known:
-		names := slices.Sorted(maps.Keys(conditions))
+	case under == condition{}:
+		names := slices.Concat(slices.Sorted(maps.Keys(conditions)), slices.Sorted(maps.Keys(sicknesses)))
 		return fmt.Errorf("%w: --under: expected one of %s, found %q", rig.ErrSettings, strings.Join(names, ", "), c.Under)
+	case sick && unfit >= 0:
+		return fmt.Errorf("%w: --under %s combines with --kinds %s, found %s", rig.ErrSettings, c.Under,
+			strings.Join(fault.SickKinds, ", "), c.Kinds[unfit])
 	case err == nil && aloneAfter == 0:
 		return fmt.Errorf("%w: --under needs witnesses, which --alone-after 0 turns off", rig.ErrSettings)
 	case c.Brief:
@@ -72,7 +84,8 @@ func checkUnder(c Command) error {
 // budgetUnder returns the latency budget of a run under a condition. A machine on which bench may stall for --max-stall
 // may also delay a node for that long.
 func budgetUnder(c Command) time.Duration {
-	return min(c.Timeout, max(cmp.Or(conditions[c.Under].slowest, c.Timeout), c.Budget, c.MaxStall))
+	under, _ := conditionOf(c.Under)
+	return min(c.Timeout, max(cmp.Or(under.slowest, c.Timeout), c.Budget, c.MaxStall))
 }
 
 // underReport is what a run under a condition adds to the checks. Both counts leave out the exemptions.
@@ -83,10 +96,12 @@ type underReport struct {
 
 	ExemptLate  int `json:"exemptLate"`
 	ExemptAlone int `json:"exemptAlone"`
+
+	Sick []sickRound `json:"sick,omitempty"` // for a sickness, these replace the counts of late requests
 }
 
-// addUnder adds a round's late requests and sightings to a report.
-func addUnder(r underReport, round roundResult, alone []fault.Sighting, exempt []check.Exemption) underReport {
+// addLate adds a round's late requests to a report.
+func addLate(r underReport, round roundResult, exempt []check.Exemption) underReport {
 	for _, s := range round.outcome.Tally.Late {
 		switch {
 		case s.Failed || check.IsExcused(round.outcome, s):
@@ -96,7 +111,11 @@ func addUnder(r underReport, round roundResult, alone []fault.Sighting, exempt [
 			r.Late++
 		}
 	}
+	return r
+}
 
+// addAlone adds a round's sightings to a report.
+func addAlone(r underReport, round roundResult, alone []fault.Sighting, exempt []check.Exemption) underReport {
 	// Only a view's first sighting tells when it began: a node that returns still reports its old views.
 	slices.SortFunc(alone, func(a, b fault.Sighting) int { return cmp.Compare(a.At, b.At) })
 	known := map[cluster.View]bool{}
@@ -141,6 +160,9 @@ func underText(r chaosReport) string {
 
 	text := fmt.Sprintf("under       %s: %d requests succeeded after more than %v, and %d views put a shard on one "+
 		"disk; exempt: %d more requests and %d more views\n", u.Condition, u.Late, r.Budget, len(u.Alone), u.ExemptLate, u.ExemptAlone)
+	if len(u.Sick) > 0 {
+		text = sickText(u, r.Budget)
+	}
 	for _, view := range u.Alone[:min(len(u.Alone), 5)] {
 		text += "            " + view + "\n"
 	}

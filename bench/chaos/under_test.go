@@ -42,7 +42,7 @@ func TestVerdictUnderACondition(t *testing.T) {
 		round.report.Budget.Requests = 200
 
 		exempt := exemptions([]fault.Trial{c.trial}, round.outcome.Events, true)
-		r := chaosReport{Under: addUnder(underReport{}, round, c.alone, exempt)}
+		r := chaosReport{Under: addAlone(addLate(underReport{}, round, exempt), round, c.alone, exempt)}
 		if c.slowDisks {
 			exempt = withSlowDisks(exempt, round)
 		}

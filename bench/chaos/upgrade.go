@@ -121,6 +121,9 @@ func checkUpgrade(c UpgradeCommand) error {
 		return fmt.Errorf("%w: --grow adds a node, but a cluster can grow to at most %d nodes",
 			rig.ErrSettings, maxNodes)
 	}
+	if _, sick := sicknesses[c.Under]; sick {
+		return fmt.Errorf("%w: --under %s makes one node sick, which only \"bench chaos\" can", rig.ErrSettings, c.Under)
+	}
 	if under := conditions[c.Under]; c.Grow && under.Sync.Max+under.Network.Max > 0 {
 		return fmt.Errorf("%w: --under %s would not slow the node that --grow adds", rig.ErrSettings, c.Under)
 	}

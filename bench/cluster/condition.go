@@ -17,12 +17,13 @@ type Span struct{ Min, Max time.Duration }
 // Draw returns a random duration of the span.
 func (s Span) Draw() time.Duration { return s.Min + rand.N(s.Max-s.Min+1) }
 
-// Condition is a way in which all nodes are slow, without any being at fault. It sets one group of fields.
+// Condition is a way in which nodes are slow, without being down. It sets one group of fields.
 type Condition struct {
 	Run, Period time.Duration // each node runs for Run of every Period
 	InTurn      bool          // one after the other, instead of together
 
 	Runs, Pauses Span // each node alternates between these, independently of the others
+	Flaps        bool // the pauses are those of its network; each ends with a FaultHeal, which undoes other cuts too
 
 	Sync Span // the added time of a sync, drawn anew for each node after a syncChange; see OwnSettings.SlowSyncs
 
@@ -32,24 +33,23 @@ type Condition struct {
 // Impose keeps the named nodes under a condition until ctx ends. A condition that pauses nodes also accepts the names
 // of those that have yet to join.
 func Impose(ctx context.Context, at Site, names []string, c Condition) error {
-	switch {
-	case c.Period > 0:
+	if c.Period > 0 {
 		throttle(ctx, at.Do, names, c)
 		return nil
-	case c.Network.Max > 0:
-		err := at.Do(Step{Kind: faultDelay, Delay: c.Network})
-		<-ctx.Done()
-		return errors.Join(err, at.Do(Step{Kind: faultDelay}))
 	}
 
 	var nodes errgroup.Group
 	for _, name := range names {
 		nodes.Go(func() error {
-			if c.Sync.Max > 0 {
+			switch {
+			case c.Sync.Max > 0:
 				return delaySyncs(ctx, ControlFile(at.Plan, name), c.Sync)
+			case c.Network.Max > 0:
+				err := at.Do(Step{Kind: faultDelay, Node: name, Delay: c.Network})
+				<-ctx.Done()
+				return errors.Join(err, at.Do(Step{Kind: faultDelay, Node: name}))
 			}
-			pauseAtRandom(ctx, at.Do, name, c)
-			return nil
+			return pauseAtRandom(ctx, at.Do, name, c)
 		})
 	}
 	return nodes.Wait()
@@ -79,12 +79,18 @@ func throttle(ctx context.Context, do Perform, names []string, c Condition) {
 	}
 }
 
-func pauseAtRandom(ctx context.Context, do Perform, name string, c Condition) {
-	for host.Sleep(ctx, c.Runs.Draw()) {
-		_ = do(Step{Kind: faultHold, Node: name}) // these kinds cannot fail
-		host.Sleep(ctx, c.Pauses.Draw())
-		_ = do(Step{Kind: faultRelease, Node: name})
+func pauseAtRandom(ctx context.Context, do Perform, name string, c Condition) (err error) {
+	pause, resume := Step{Kind: faultHold, Node: name}, Step{Kind: faultRelease, Node: name}
+	if c.Flaps {
+		pause, resume = Step{Kind: FaultCut, Node: name, Other: "all"}, Step{Kind: FaultHeal}
 	}
+
+	for err == nil && host.Sleep(ctx, c.Runs.Draw()) {
+		err = do(pause)
+		host.Sleep(ctx, c.Pauses.Draw())
+		err = errors.Join(err, do(resume))
+	}
+	return err
 }
 
 func delaySyncs(ctx context.Context, control string, delay Span) error {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ const (
 const (
 	faultHold    = "hold"    // like FaultPause, but does nothing if the node is down or has yet to join
 	faultRelease = "release" // undoes faultHold
-	faultDelay   = "delay"   // sets the delay of all proxies to Step.Delay
+	faultDelay   = "delay"   // sets the delay of the proxies to and from a node to Step.Delay
 )
 
 // The kinds of step that disk trials use.
@@ -110,7 +111,7 @@ func operate(p dev.Plan, processes []dev.Process, links []link, orders <-chan or
 	stopped := make([]bool, len(names))                  // true for a process that was stopped on purpose, by an order
 	paused, held := map[string]bool{}, map[string]bool{} // by a fault and by a condition; a process needs neither to run
 	var cuts []Step
-	var delay Span
+	delays := map[string]Span{} // by node
 
 	for o := range orders {
 		s := o.step
@@ -130,7 +131,7 @@ func operate(p dev.Plan, processes []dev.Process, links []link, orders <-chan or
 
 			switch s.Kind {
 			case faultDelay:
-				delay = s.Delay
+				delays[s.Node] = s.Delay
 			case FaultHeal:
 				cuts = nil
 			default:
@@ -138,7 +139,7 @@ func operate(p dev.Plan, processes []dev.Process, links []link, orders <-chan or
 			}
 			for _, l := range links {
 				g := gatesOf(l, cuts)
-				g.delay = delay
+				g.delay = cmp.Or(delays[l.to], delays[l.from])
 				setGates(l, g)
 			}
 			o.done <- nil

@@ -21,6 +21,9 @@ const (
 	trialAll     = "all"     // SIGKILL to all nodes, then restarts in random order
 )
 
+// KindNone injects no fault, so that a condition is tried by itself.
+const KindNone = "none"
+
 // KindHalfway kills the gateway in the middle of writes that take several steps. A node is paused for HalfwayPause
 // first, so that such writes wait for it.
 const KindHalfway = "halfway"
@@ -101,6 +104,8 @@ func durationRange(kind string) (shortest, longest time.Duration) {
 		return 20 * time.Millisecond, time.Second
 	case trialGateway, KindHalfway:
 		return 50 * time.Millisecond, time.Second
+	case KindNone:
+		return 4 * time.Second, 5 * time.Second
 	case KindNoisy:
 		return 10 * time.Second, 12 * time.Second
 	case KindNoisyStall:
@@ -141,7 +146,7 @@ func ExpandKinds(names []string) ([]string, error) {
 		}
 		if len(kinds) == before {
 			return nil, fmt.Errorf("%w: --kinds: expected kill, term, pause, cut, oneway, gateway, halfway, all, "+
-				"noisy, noisy-stall, or %s, or a group of these such as disk, disk-flip or disk-lone, found %q",
+				"none, noisy, noisy-stall, or %s, or a group of these such as disk, disk-flip or disk-lone, found %q",
 				rig.ErrSettings, strings.Join(slices.Concat(doubleKinds, diskKinds), ", "), name)
 		}
 	}

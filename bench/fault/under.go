@@ -2,6 +2,7 @@ package fault
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tandem/bench/cluster"
+	"tandem/bench/load"
 	"tandem/bench/rig"
 	"tandem/internal/dev"
 	"tandem/wire/textapi"
@@ -20,6 +22,9 @@ const (
 	raftLeader   = "the Raft leader"
 	raftFollower = "a Raft follower"
 )
+
+// EventCure is the kind of the event that ends a sickness. Its text describes the trial.
+const EventCure = "cure"
 
 // Under a condition, a trial first runs for this much longer without its fault, and then the fault lasts this much
 // longer. It outlasts a gateway's deadline, so that the node's return cannot hide a failover that never happened.
@@ -44,40 +49,78 @@ func PlanUnder(trials []Trial) ([]Trial, error) {
 		t.Quiet += quietUnder
 
 		switch t.Kind {
-		case trialKill, trialTerm, trialPause, trialCut, trialOneWay, trialGateway:
+		case KindNone, trialKill, trialTerm, trialPause, trialCut, trialOneWay, trialGateway:
 			t.Lasts += lastsUnder
 			t.Role = []string{raftLeader, raftFollower}[planned[t.Kind]%2]
 			planned[t.Kind]++
 		case trialAll, KindHalfway:
 		default: // the others replace the disks' rule, or may rightly leave a shard on one disk
-			return nil, fmt.Errorf("%w: --under combines with --kinds kill, term, pause, cut, oneway, gateway, halfway "+
-				"and all, found %s", rig.ErrSettings, t.Kind)
+			return nil, fmt.Errorf("%w: --under combines with --kinds none, kill, term, pause, cut, oneway, gateway, "+
+				"halfway and all, found %s", rig.ErrSettings, t.Kind)
 		}
 	}
 
 	return trials, nil
 }
 
-// findRole returns the node that now has the Role of a trial. As a follower, it prefers the planned node.
-func findRole(t Trial, at cluster.Site) (string, error) {
+// findRole returns the node that now has the Role of a trial, and one that has the other role. As a follower, it
+// prefers the planned node.
+func findRole(t Trial, at cluster.Site) (holder, other string, err error) {
 	names := at.Plan.Names
 
 	for deadline := time.Now().Add(at.Limit); time.Now().Before(deadline); time.Sleep(dev.PollInterval) {
 		for i, addr := range at.Plan.Addrs {
 			status, err := dev.QueryStatus(addr)
-			switch {
-			case err != nil || textapi.RaftLeader(&status) != names[i]:
-			case t.Role == raftLeader:
-				return names[i], nil
-			case t.Node == names[i]:
-				return names[(i+1)%len(names)], nil
-			default:
-				return t.Node, nil
+			if err != nil || textapi.RaftLeader(&status) != names[i] {
+				continue
 			}
+
+			follower := t.Node
+			if follower == names[i] {
+				follower = names[(i+1)%len(names)]
+			}
+			if t.Role == raftLeader {
+				return names[i], follower, nil
+			}
+			return follower, names[i], nil
 		}
 	}
 
-	return "", fmt.Errorf("%w: %s of %s: Raft has had no leader for %v", cluster.ErrFault, t.Kind, t.Role, at.Limit)
+	return "", "", fmt.Errorf("%w: %s of %s: Raft has had no leader for %v", cluster.ErrFault, t.Kind, t.Role, at.Limit)
+}
+
+// SickKinds are the kinds of trial that runSickTrial accepts. A partition would interfere with a flapping network.
+var SickKinds = []string{KindNone, trialKill, trialTerm, trialPause}
+
+// runSickTrial keeps one node under a condition while the trial's fault hits another. Its last event is the cure, which
+// lasts until the cluster is in sync.
+func runSickTrial(r trialRun, sickness cluster.Condition) error {
+	well, sick, err := findRole(r.trial, r.site)
+	if err != nil {
+		return err
+	}
+	r.trial.Node = well
+	role := map[string]string{raftLeader: raftFollower, raftFollower: raftLeader}[r.trial.Role]
+	r.trial.Role = fmt.Sprintf("beside the sick %s, at first %s", sick, role)
+
+	during, cure := context.WithCancel(r.ctx)
+	var condition errgroup.Group
+	condition.Go(func() error { return cluster.Impose(during, r.site, []string{sick}, sickness) })
+
+	_ = rig.Sleep(r.ctx, r.trial.Quiet)
+	err = injectAndUndo(r)
+	cure()
+	if err = errors.Join(err, condition.Wait()); err != nil {
+		return err
+	}
+
+	cured := time.Since(r.begin)
+	ready, err := awaitStage(r.ctx, stage{InSync: true}, r.site)
+	if ready {
+		r.events <- load.Event{Kind: EventCure, Text: r.trial.Kind + " " + r.trial.Role, Heal: true, At: cured,
+			Took: time.Since(r.begin) - cured}
+	}
+	return err
 }
 
 // Sighting is a view in which a shard's writes went to one disk, and the time into the run at which a node reported it.
@@ -90,6 +133,7 @@ type Sighting struct {
 type Under struct {
 	Condition cluster.Condition
 	Names     []string
+	Sick      bool        // each trial instead chooses one node for the condition
 	Alone     *[]Sighting // gets the sightings, in no order; a view may appear once for each node
 }
 
@@ -97,7 +141,9 @@ type Under struct {
 func beginUnder(ctx context.Context, u Under, at cluster.Site, begin time.Time) (end func() error) {
 	during, stop := context.WithCancel(ctx)
 	var condition errgroup.Group
-	condition.Go(func() error { return cluster.Impose(during, at, u.Names, u.Condition) })
+	if !u.Sick {
+		condition.Go(func() error { return cluster.Impose(during, at, u.Names, u.Condition) })
+	}
 
 	// Each node has a watcher of its own, because a query of a paused node blocks.
 	seen := make([][]Sighting, len(at.Plan.Addrs))
