@@ -245,3 +245,17 @@ func TestStragglerIsNeededIfOnlyAnotherNodeIsPrompt(t *testing.T) {
 		t.Error("the backup is kept out, although its witness is not prompt")
 	}
 }
+
+func TestEvictionDoesNotProlongAProbation(t *testing.T) {
+	w := sicken(t)
+	w.trips[1] = 0
+
+	for epoch := uint64(3); epoch < 23; epoch += 2 {
+		w.learn(shard.View{Epoch: epoch, Backup: 1, InSync: true})
+		if w.run(400); !Straggles(w.sessions[1]) {
+			return
+		}
+		w.learn(shard.View{Epoch: epoch + 1, Backup: 1, Witness: shard.Witness{Node: 2, Named: epoch + 1}})
+	}
+	t.Error("the peer is still a straggler four seconds after its cure")
+}
