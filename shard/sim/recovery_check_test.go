@@ -121,6 +121,15 @@ func (op *simOp) isForgotten() bool {
 	return op.forgotten || op.job != nil && op.job.write != nil && op.job.write.forgotten
 }
 
+func isForgottenCaller(caller shard.Caller) bool {
+	if relay, ok := caller.(*simRelay); ok {
+		caller = relay.attempt
+	}
+	attempt, ok := caller.(*simAttempt)
+
+	return ok && attempt.op.isForgotten()
+}
+
 // isLost reports whether shard s has yet to serve again after an accepted loss.
 func (w *simWorld) isLost(s int) bool {
 	return w.recovery != nil && w.recovery.shards[s].announced != nil
