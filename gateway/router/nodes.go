@@ -32,6 +32,11 @@ func IsStandby(set *ViewSet, node int) bool {
 	return !hasRole && (status == shard.SlotJoining || status == shard.SlotLeaving)
 }
 
+// DropsLargePackets reports whether large packets between this gateway and a node are known to vanish (rule R19).
+func DropsLargePackets(node *Node) bool {
+	return slices.ContainsFunc(node.Links, func(link *Link) bool { return *link.dropsLarge.Load() })
+}
+
 // checkRoster validates the roster (list of nodes) that a node has sent. A valid roster is either empty, or has at
 // least shard.MinNodes nodes with distinct names.
 func checkRoster(roster shard.Roster) error {
