@@ -307,6 +307,9 @@ func TestMalformedFramesGetAnErrorAndAffectNoOtherClient(t *testing.T) {
 		}
 		raw.Close()
 	}
+	if m := good.ask(&wire.Message{Kind: wire.Echo, ID: 76, Data: []byte("abc")}); string(m.Data) != "abc" {
+		t.Errorf("got %+v, want the echo", m)
+	}
 	if m := good.ask(&wire.Message{Kind: wire.Ping, ID: 77}); m.Kind != wire.Pong || m.ID != 77 {
 		t.Errorf("other client: got %+v, want a pong for request 77", m)
 	}

@@ -65,7 +65,7 @@
 // gets stored if the shard is served and in sync. Version 8 has the same frames, and allows unique arrays.
 // Version 9 adds the fields replaced, indexrevision, indexed and index, for indexes on any field.
 // Version 10 responds to that fetch with served instead, and adds its field at. It also adds sync to leaseping,
-// and the fields of a search of several shards. Version 11 has the same frames, and two more bits of state.
+// and the fields of a search of several shards. Version 11 adds echo, and two more bits of state.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
@@ -135,6 +135,7 @@
 //	42    copyend      -    witness → leader   shard epoch lsn lastepoch
 //	43    copied       -    witness → leader   shard epoch lsn
 //	44    served       crc  leader → node      shard epoch lsn history at
+//	45    echo         -    any                data
 //
 // The purpose of each kind:
 //
@@ -143,6 +144,7 @@
 //	welcome      response to hello
 //	ping         requests a pong
 //	pong         response to ping: the sender's clock, and its failing health checks as text (empty if none)
+//	echo         tests whether large packets pass; the node responds with the same frame
 //	get          reads one user or, with a revision, one reservation; a backup forwards it to the leader
 //	write        creates, updates, deletes or, from version 5, replaces one user; forwarded like get. A backup puts
 //	             its view's epoch into the record that it forwards, which a node that took over later refuses. The

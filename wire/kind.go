@@ -50,5 +50,6 @@ const (
 	CopyEnd                 // like Position, for the new replica of a learner that is also the witness
 	Copied                  // like Stored, for that replica
 	Served                  // leader to a former replica or witness: response to its Fetch, if the shard is served
+	Echo                    // tests whether large packets pass; the node responds with the same frame
 	kindEnd
 )

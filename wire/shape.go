@@ -55,7 +55,7 @@ var (
 	kindNames = strings.Fields(`error hello welcome ping pong get write outcome count counts list page ask position
 		append stored applied streamerror snapbegin snapdata snapend leaseping leasepong raft views storedpiece
 		ages snapsum scrub cluster witness fetch suffix changes events snapevents countby listby matches
-		search hits private copyend copied served`)
+		search hits private copyend copied served echo`)
 	codeNames = append([]string{""}, strings.Fields(`badframe wrongversion wrongcluster wrongincarnation wrongring
 		wrongshards wronglease wrongname wrongstore badrequest notleader nothere unavailable overdue busy disk stuck
 		answerlost wrongcertificate noindex backfilling toomany unsupported`)...)

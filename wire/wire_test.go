@@ -113,6 +113,7 @@ func samples() []*Message {
 		{Kind: CopyEnd, Shard: 1, Epoch: 2, LSN: 3, LastEpoch: 1},
 		{Kind: Copied, Shard: 1, Epoch: 2, LSN: 3},
 		{Kind: Served, Shard: 1, Epoch: 2, LSN: 3, History: []LogPosition{{1, 1}, {2, 3}}, At: 4},
+		{Kind: Echo, ID: 2, Data: []byte{7}},
 	}
 }
 

@@ -86,4 +86,6 @@ const (
 	FetchExpiry    = 10 // the expiry of a Fetch
 	SyncTimes      = 10 // the sync time in a LeasePing
 	SharedSearches = 10 // a Search by indexes can name several shards, which share one response
+
+	EchoFrame = 11 // the kind Echo
 )

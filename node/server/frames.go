@@ -86,6 +86,8 @@ func serveFrames(c client, hello *wire.Message) {
 			bus.Deliver(conn, bus.Responses{Message: rejection})
 		case m.Kind == wire.Ping:
 			bus.Deliver(conn, bus.Responses{Message: answerPing(wiring, conn, m)})
+		case m.Kind == wire.Echo:
+			bus.Deliver(conn, bus.Responses{Frames: decoder.AppendFrame(nil, m)})
 		default:
 			event = dispatch(wiring, bus.Caller{Conn: conn, ID: m.ID, ReceivedAt: r.receivedAt}, m)
 		}

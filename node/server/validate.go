@@ -27,7 +27,7 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, conn *bus.Conn, m *wi
 
 	var err error
 	switch m.Kind {
-	case wire.Ping, wire.Get, wire.Write:
+	case wire.Ping, wire.Echo, wire.Get, wire.Write:
 	case wire.List:
 		err = checkLimit(m)
 	case wire.Search:

@@ -71,7 +71,9 @@ func (n *Node) Serve(conn net.Conn) {
 	}
 }
 
-func isRequest(m *wire.Message) bool { return m.Kind != wire.Hello && m.Kind != wire.Ping }
+func isRequest(m *wire.Message) bool {
+	return m.Kind != wire.Hello && m.Kind != wire.Ping && m.Kind != wire.Echo
+}
 
 // receive records a frame, and returns the node's behaviour at that moment. The response is then made without holding
 // Mutex, because a hook may block or change the node.

@@ -89,6 +89,8 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 		return &wire.Message{Kind: wire.Welcome, Clock: host.Clock() + ClockOffset, Greeting: Greeting(name)}
 	case wire.Ping:
 		return &wire.Message{Kind: wire.Pong, Clock: host.Clock() + ClockOffset}
+	case wire.Echo:
+		return &wire.Message{Kind: wire.Echo, Data: m.Data}
 	case wire.Get:
 		if user, exists := s.Users[m.Record.ID]; exists {
 			return &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Record: user}
