@@ -72,7 +72,7 @@ func discover(ctx context.Context, given cluster) (cluster, error) {
 // describe asks one node about itself and its cluster.
 func describe(ctx context.Context, address string, timeout time.Duration) (d description) {
 	// The connection has its own deadline, so that the error tells what the node did, not that ctx has ended.
-	dialer := net.Dialer{Timeout: timeout}
+	dialer := net.Dialer{Timeout: timeout, Control: host.SmallSegments}
 	conn, err := dialer.DialContext(context.WithoutCancel(ctx), "tcp", address)
 	if err != nil {
 		return description{err: err}

@@ -34,7 +34,7 @@ func IsStandby(set *ViewSet, node int) bool {
 
 // DropsLargePackets reports whether large packets between this gateway and a node are known to vanish (rule R19).
 func DropsLargePackets(node *Node) bool {
-	return slices.ContainsFunc(node.Links, func(link *Link) bool { return *link.dropsLarge.Load() })
+	return node.Links != nil && *node.Links[0].dropsLarge.Load()
 }
 
 // checkRoster validates the roster (list of nodes) that a node has sent. A valid roster is either empty, or has at
@@ -106,7 +106,9 @@ func publishNodes(router *Router, set ViewSet, running map[string]int) {
 		default:
 			set.Nodes[node].Name = slot.Name
 			for range router.Config.Links {
-				set.Nodes[node].Links = append(set.Nodes[node].Links, newLink(slot.Name, tick, router.viewReports))
+				link := newLink(slot.Name, tick, router.viewReports)
+				set.Nodes[node].Links = append(set.Nodes[node].Links, link)
+				link.dropsLarge = set.Nodes[node].Links[0].dropsLarge
 			}
 		}
 

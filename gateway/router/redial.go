@@ -39,7 +39,7 @@ type downtime struct {
 	known string        // the node's address in the roster, if any
 	err   error         // the error with which requests fail until the link is connected again
 
-	fellSilent       bool // the last connection has timed out, and no dial has failed since
+	timedOut         bool // the last dial or connection has ended in a timeout
 	isPersistent     bool // the link has been down for so long that its node counts as unreachable
 	omitsIncarnation bool // the next handshake does not name the cluster that the gateway serves
 }
@@ -102,12 +102,19 @@ func runLink(router *Router, link *Link) {
 			err = serveLink(router, link, s)
 			router.metrics.LinksUp(link.name, -1)
 			s.conn.Close()
+			close(s.ended)
 
 			down.since = time.Now()
 			lifetime = down.since.Sub(connected)
 		}
 
-		down.fellSilent = lifetime > 0 && (errors.Is(err, errSilent) || isTimeout(err))
+		if errors.Is(err, peer.ErrLargePacketsPass) { // neither an outage nor a delay, so start afresh
+			down = downtime{since: time.Now(), pause: minRedialPause}
+			lastProcess = 0
+			continue
+		}
+
+		down.timedOut = errors.Is(err, errSilent) || isTimeout(err)
 		if !host.IsClosed(link.retired) {
 			down = awaitRedial(router, link, down, err, lifetime)
 		}

@@ -2,10 +2,10 @@ package peer
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
-	"syscall"
 	"time"
 
 	"tandem/internal/host"
@@ -15,6 +15,11 @@ import (
 )
 
 const readBufferSize = 64 << 10
+
+// Options are the optional arguments of Dial.
+type Options struct {
+	FullSegments bool // faster for bulk data, but the connection blocks if the path drops large packets; see WatchPath
+}
 
 // Conn is the result of dialing a node. If Err is set, nothing is open and the other fields are zero.
 type Conn struct {
@@ -29,8 +34,9 @@ type Conn struct {
 	Reached uint64 // the latest checkpoint of this process's store that the cluster knows
 	Resumed uint64 // 1 + the checkpoint of the node's store when it started; 0 until it takes part
 
-	Offset int64 // lower bound, in ns, on how far the node's boot-time clock is ahead of this machine's
-	Err    error
+	Options Options // with which it was dialed
+	Offset  int64   // lower bound, in ns, on how far the node's boot-time clock is ahead of this machine's
+	Err     error
 }
 
 // Dial connects to the node called nodeName and performs the handshake, over mutual TLS if source is enabled.
@@ -43,24 +49,14 @@ type Conn struct {
 // remembered. It is a MisfitError if either side rejects the other or the response is not a welcome.
 // It may also be wire.ErrFrame, wire.ErrChecksum or an I/O error.
 func Dial(names host.Names, timeout time.Duration, greeting func() shard.Greeting, nodeName string,
-	source certs.Source) Conn {
-	return Redial(false, names, timeout, greeting, nodeName, source)
-}
-
-// Redial is Dial for a caller that knows whether its last connection has just fallen silent. If a dial works right after
-// that, the path may drop large packets, so both ends then send small ones. The kernel would need seconds to try that.
-func Redial(fellSilent bool, names host.Names, timeout time.Duration, greeting func() shard.Greeting, nodeName string,
-	source certs.Source) Conn {
+	source certs.Source, options ...Options) Conn {
 	address, err := names.Next(timeout)
 	if err != nil {
 		return Conn{Err: err}
 	}
 
-	dialer := net.Dialer{Timeout: timeout}
-	if fellSilent {
-		dialer.Control = useSmallSegments
-	}
-	raw, err := connect(dialer, address, nodeName, source)
+	o := cmp.Or(options...)
+	raw, err := connect(address, timeout, nodeName, source, o)
 	if err != nil {
 		names.Tell(address, err)
 		return Conn{Err: err}
@@ -87,6 +83,7 @@ func Redial(fellSilent bool, names host.Names, timeout time.Duration, greeting f
 		raw.Close()
 		return Conn{Err: err}
 	}
+	conn.Options = o
 	return conn
 }
 
@@ -98,28 +95,27 @@ func Reach(names host.Names, timeout time.Duration, nodeName string, source cert
 		return Conn{Err: err}
 	}
 
-	raw, err := connect(net.Dialer{Timeout: timeout}, address, nodeName, source)
+	raw, err := connect(address, timeout, nodeName, source, Options{})
 	if err != nil {
 		return Conn{Err: err}
 	}
 	return Conn{Raw: raw, In: bufio.NewReaderSize(raw, readBufferSize)}
 }
 
-func useSmallSegments(_, _ string, c syscall.RawConn) error {
-	const size = 1200 // fits the smallest packets that IPv6 allows
-
-	return c.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, size) })
-}
-
 // connect opens a TCP connection and, if source is enabled, secures it with TLS.
-func connect(dialer net.Dialer, address, nodeName string, source certs.Source) (net.Conn, error) {
+func connect(address string, timeout time.Duration, nodeName string, source certs.Source, o Options) (net.Conn, error) {
+	dialer := net.Dialer{Timeout: timeout}
+	if !o.FullSegments {
+		dialer.Control = host.SmallSegments
+	}
+
 	raw, err := dialer.Dial("tcp", address)
 	if err != nil || !source.On() {
 		return raw, err
 	}
 
 	conn := certs.Call(source, raw)
-	_ = conn.SetDeadline(time.Now().Add(dialer.Timeout))
+	_ = conn.SetDeadline(time.Now().Add(timeout))
 	if err := authenticate(conn, source.Now().Who, nodeName); err != nil {
 		conn.Close()
 		return nil, err
