@@ -145,6 +145,7 @@ func observeFeed(e *feed.Event, set *router.ViewSet, out *feedWriter) {
 	e.Incarnation = set.Cluster
 	e.Views = set.Views
 	e.Slack = 2 * int64(router.Slack(set.Nodes)) // so a feed gives up after at most 5 s
+	e.Stragglers = router.Stragglers(set)
 	e.Backlog = isWriting(out)
 }
 

@@ -59,7 +59,8 @@
 // Short attempts make failover fast, but on a busy machine they would all fail. So once a request is late, and is using
 // Config.Patience, writes get longer to start, lists wait for their responses, and retries slow down. The timeouts of a
 // link grow while delays keep occurring; see [Slack]. On a slow network, every attempt and ping gets at least four
-// round trips, and a dial that has timed out is repeated with twice the timeout.
+// round trips, and a dial that has timed out is repeated with twice the timeout. A node whose path alone keeps being
+// late is bypassed; see [Stragglers].
 //
 // # Overload
 //

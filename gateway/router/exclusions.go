@@ -69,20 +69,28 @@ func Exclude(excluded Exclusions, f NodeFrame, err error) {
 	}
 }
 
-// withMovingBackups returns a copy of excluded.rejected that also excludes the backup of each moving shard, that is, of
-// each shard that has a learner. A backup is not excluded if the shard's leader has failed. The result is nil if no
-// backup needs to be excluded.
-func withMovingBackups(set *ViewSet, excluded Exclusions) (avoided map[[2]int]bool) {
-	for s, learner := range set.Topology.Learners {
-		v := set.Views[s]
-		if learner == shard.NoNode || excluded.unresponsive[v.Leader] || excluded.rejected[[2]int{v.Leader, s}] {
+// withAvoided returns a copy of excluded.rejected that also excludes each shard's straggler, or else its backup if the
+// shard is moving, that is, has a learner. A replica is not excluded if the other one has failed or is out of sync.
+// The result is nil if no replica needs to be excluded.
+func withAvoided(set *ViewSet, excluded Exclusions, stragglers uint64) (avoided map[[2]int]bool) {
+	for s, v := range set.Views {
+		isMoving := s < len(set.Topology.Learners) && set.Topology.Learners[s] != shard.NoNode
+		node, other := v.Backup, v.Leader
+		switch {
+		case stragglers>>v.Backup&1 == 1:
+		case stragglers>>v.Leader&1 == 1 && v.InSync:
+			node, other = other, node
+		case !isMoving:
+			continue
+		}
+		if excluded.unresponsive[other] || excluded.rejected[[2]int{other, s}] {
 			continue
 		}
 
 		if avoided == nil {
 			avoided = maps.Clone(excluded.rejected)
 		}
-		avoided[[2]int{v.Backup, s}] = true
+		avoided[[2]int{node, s}] = true
 	}
 	return avoided
 }

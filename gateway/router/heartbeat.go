@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"time"
 
 	"tandem/internal/host"
@@ -73,6 +74,7 @@ func leaseRenewals(c *Config, link *Link) <-chan time.Time {
 func encodePing(frames []byte, s *session, beat *heartbeat) []byte {
 	frames = s.codec.AppendFrame(frames, &wire.Message{Kind: wire.Ping})
 	s.pings = append(s.pings, host.Clock())
+	s.timedPing = cmp.Or(s.timedPing, s.pings[len(s.pings)-1])
 	beat.sincePing = 0
 	beat.awaiting = 1
 

@@ -10,7 +10,7 @@ import (
 )
 
 func TestPacingDelaysNeitherOtherNodesNorFailover(t *testing.T) {
-	overloaded, other := &Link{}, &Link{}
+	overloaded, other := testLink(), testLink()
 	set := &ViewSet{Views: []shard.View{{Leader: 0, Backup: 1}, {Leader: 1, Backup: 0}},
 		Nodes: []Node{{Links: []*Link{overloaded}}, {Links: []*Link{other}}}}
 	adjustPace(other, admit.Pace{}, nil, []*wire.Message{{Kind: wire.Error, Code: wire.Busy}, {Kind: wire.Outcome}})

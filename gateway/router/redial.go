@@ -115,6 +115,7 @@ func runLink(router *Router, link *Link) {
 		}
 
 		down.timedOut = errors.Is(err, errSilent) || isTimeout(err)
+		noteConduct(router, link, observeFailure(link, down.timedOut))
 		if !host.IsClosed(link.retired) {
 			down = awaitRedial(router, link, down, err, lifetime)
 		}

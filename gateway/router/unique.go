@@ -108,7 +108,8 @@ func takeStep(router *Router, w *Wave, i int, p *pass) {
 	view := p.views.Views[first.Shard]
 	op.step++
 	op.stepProgress = stepProgress{request: op.request, open: op.open[:0]}
-	op.retry = retryState{view: view, node: unique.FirstNode(view, u.bypassed), due: p.now + next.Pause}
+	node := unique.FirstNode(view, u.bypassed|bypassedIn(p.views, view))
+	op.retry = retryState{view: view, node: node, due: p.now + next.Pause}
 	op.timing.LastError = errUnfinished
 	op.Outcome = Outcome{}
 

@@ -286,7 +286,8 @@ func TestANewRouterWaitsForTheConstraints(t *testing.T) {
 
 func TestLaterStepsBypassASilentLeader(t *testing.T) {
 	view := shard.View{Epoch: 1, Leader: 0, Backup: 1, InSync: true}
-	set := &ViewSet{Views: []shard.View{view}, Constraints: shard.Constraints{Revision: 1, List: []shard.Constraint{uniqueEmail}}}
+	set := &ViewSet{Views: []shard.View{view}, Nodes: make([]Node, 2),
+		Constraints: shard.Constraints{Revision: 1, List: []shard.Constraint{uniqueEmail}}}
 
 	for _, answered := range []int{view.Leader, view.Backup} {
 		w := &Wave{Operations: []Operation{lookUpEmail("ada@example.org")}}

@@ -132,6 +132,24 @@ func TestRoundsAskACoverInRotation(t *testing.T) {
 	}
 }
 
+func TestARoundAsksAStragglerOnlyIfItIsNeeded(t *testing.T) {
+	for turn := range 6 {
+		d := newDriver(3, Live, Options{Follow: true, Turn: turn})
+		isNeeded := turn >= 3
+		d.event.Stragglers = 1 << d.event.Views[0].Leader
+		d.event.Views[0].InSync = !isNeeded
+
+		var asked uint64
+		stragglers := d.event.Stragglers
+		for _, q := range d.step().Queries {
+			asked |= 1 << q.Node
+		}
+		if (asked&stragglers != 0) != isNeeded {
+			t.Errorf("turn %d: got queries for the nodes %b", turn, asked)
+		}
+	}
+}
+
 func TestAGapNeedsBothReplicas(t *testing.T) {
 	const found, expired, down = shard.ChangesFound, shard.ChangesExpired, shard.ChangesUnavailable
 

@@ -17,8 +17,14 @@ func beginRound(f *State, e *Event) []Query {
 	avoided := map[[2]int]bool{} // by node and index in views
 	for i, p := range f.token.Progress {
 		views[i] = e.Views[p.Shard]
-		if t := &f.tracks[i]; e.Now < t.avoidUntil && views[i].InSync {
+		switch t, v := &f.tracks[i], views[i]; {
+		case !v.InSync: // only the leader can serve
+		case e.Now < t.avoidUntil:
 			avoided[[2]int{t.avoid, i}] = true
+		case e.Stragglers>>v.Backup&1 == 1:
+			avoided[[2]int{v.Backup, i}] = true
+		case e.Stragglers>>v.Leader&1 == 1:
+			avoided[[2]int{v.Leader, i}] = true
 		}
 	}
 

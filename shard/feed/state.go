@@ -109,7 +109,8 @@ type Event struct {
 	Now  int64 // ns on a monotonic clock
 	Wall int64 // ms since 1970
 
-	Slack int64 // how many ns longer a shard may be unavailable, because the machines are slow
+	Slack      int64  // how many ns longer a shard may be unavailable, because the machines are slow
+	Stragglers uint64 // a bit for each node that keeps being late; a round waits for its slowest query
 
 	// The id and the views of the cluster that the gateway serves. The caller must read them after the responses have
 	// arrived, so that responses from another cluster are detected.
