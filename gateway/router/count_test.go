@@ -1,6 +1,7 @@
 package router
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -79,5 +80,35 @@ func TestALateCountNeedsNoMomentAtWhichAllShardsServe(t *testing.T) {
 
 	if got, err := CountAll(r.router, shard.Filter{}, excluded, 0, host.Clock()+int64(ample), nil); got.Total != 100 {
 		t.Errorf("counted %d users, %v, want 100", got.Total, err)
+	}
+}
+
+func TestCountWaitsUntilTheBackupOfAnUnreachableLeaderIsStuck(t *testing.T) {
+	const hopeful = 20
+	r := newUniqueRig(t, ample)
+	r.store.SetViews(fake.Without(1))
+	r.nodes[2].SendViews(r.store.Current())
+	if !fake.Eventually(func() bool { return !r.router.Views.Load().Views[0].InSync }) {
+		t.Fatal("the router did not learn the views")
+	}
+	r.nodes[0].Stop()
+
+	var refusals atomic.Uint64
+	r.nodes[1].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
+		refusal := &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "this replica is not in sync"}
+		if m.Kind != wire.Count {
+			return fake.Respond, nil
+		}
+		if refusals.Add(1) > hopeful {
+			refusal.Code = wire.Stuck
+		}
+		return fake.Reject, refusal
+	})
+	excluded := NewExclusions()
+	excluded.unresponsive[0], excluded.unreachable[0] = true, true
+
+	_, err := CountAll(r.router, shard.Filter{}, excluded, 0, host.Clock()+int64(ample), nil)
+	if refusals.Load() <= hopeful || !errors.Is(err, ErrUnavailable) {
+		t.Errorf("got %v after %d refusals, want the count to fail once the backup is stuck", err, refusals.Load())
 	}
 }

@@ -3,6 +3,7 @@ package router
 import (
 	"errors"
 	"maps"
+	"slices"
 
 	"tandem/shard"
 )
@@ -93,4 +94,21 @@ func withAvoided(set *ViewSet, excluded Exclusions, stragglers uint64) (avoided 
 		avoided[[2]int{node, s}] = true
 	}
 	return avoided
+}
+
+// withTakeovers returns the views in which to look for a cover, and whether they differ from the real ones. The backup
+// of an unreachable leader counts as in sync. It refuses a count, but only it knows whether it can still take over
+// through its witness, which on a sick node takes seconds (rule R113).
+func withTakeovers(views []shard.View, excluded Exclusions) (assumed []shard.View, differ bool) {
+	lacksServer := func(v shard.View) bool { return !v.InSync && excluded.unreachable[v.Leader] }
+	if !slices.ContainsFunc(views, lacksServer) {
+		return views, false
+	}
+
+	assumed = slices.Clone(views)
+	for s, v := range views {
+		assumed[s].InSync = v.InSync || lacksServer(v)
+	}
+
+	return assumed, true
 }
