@@ -82,6 +82,10 @@ var alertCases = []alertCase{
 	{"TandemHealing", "a node restarts", 3, nil, seriesValues{`tandem_healing{peer="db-1",state="pending"}`: "1x9"}, 0},
 	{"TandemHealingWaits", "no room", 7, nil, seriesValues{`tandem_healing{peer="db-1",state="waiting"}`: "1x9"}, 1},
 	{"TandemNodeLacks", "a disk is full", 5, seriesValues{`^tandem_node_lacks.*"disk".*"db-2"`: "0 1x9"}, nil, 1},
+	{"TandemStraggler", "two nodes find a third one late", 5,
+		seriesValues{`^tandem_peer_straggling.*peer="db-2".*"network"`: "0 1x9"}, nil, 1},
+	{"TandemStraggler", "a node is late for a moment", 4,
+		seriesValues{`^tandem_peer_straggling.*peer="db-2".*"network"`: "0 1 0x9"}, nil, 0},
 
 	{"TandemRequestsFail", "one read in a hundred fails", 6, seriesValues{
 		`^tandem_requests_total.*"get".*"200"`: "0+990x9", `^tandem_requests_total.*"get".*"503"`: "0+10x9"}, nil, 1},

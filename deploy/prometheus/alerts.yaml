@@ -85,6 +85,14 @@ groups:
         annotations:
           summary: "{{ $labels.node }} fails the health check {{ $labels.check }}"
           action: "Run tandem status for the reason."
+      # A symptom can change, and a node can be prompt for a moment, so the last minute counts.
+      - alert: TandemStraggler
+        expr: max by (peer) (max_over_time(tandem_peer_straggling[1m])) == 1
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} keeps being late, so the other nodes do without it"
+          action: "tandem status says whether its network, its disk or its pauses are the cause. Fix that, or drain or replace it."
       - alert: TandemRequestsFail
         expr: >
           sum(rate(tandem_requests_total{operation!~"health|live",status=~"5.."}[2m]))

@@ -34,6 +34,19 @@ tests:
           - {labels: '{alertname="TandemOneCopy"}', value: 22} # from then on
           - {labels: '{alertname="TandemScrubOverdue"}', value: 6} # from hour 72 until the scrub at hour 78
 
+  - name: a node is late, first because of its disk and then because of pauses
+    interval: 1m
+    input_series:
+      - *backup
+      - {series: 'up{job="tandem-gateway"}', values: 1x5100}
+      - {series: 'tandem_peer_straggling{peer="db-1",symptom="disk"}', values: 0x59 1x1439 0x3600}
+      - {series: 'tandem_peer_straggling{peer="db-1",symptom="pauses"}', values: 0x1499 1x2879 0x720}
+    promql_expr_test:
+      - expr: *hours
+        eval_time: 84h
+        exp_samples:
+          - {labels: '{alertname="TandemStraggler"}', value: 72}
+
   - name: healing waits for a day, and the node returns two days later
     interval: 1m
     input_series:

@@ -66,6 +66,7 @@ func handleStatus(wiring *bus.Wiring, _ []string) any {
 	s.Room = new(bus.Room(wiring.DB, wiring.Reclaimable))
 	addStoredData(&s, wiring)
 	addLoad(&s, wiring)
+	s.Peers = status.Peers(wiring)
 
 	s.Settings = config.Shared(node.Config)
 	if node.Founded { // an existing cluster ignores the flag

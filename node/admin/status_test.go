@@ -58,7 +58,13 @@ func TestStatusKeepsItsForm(t *testing.T) {
 }
 
 // start marks a node as started, and stands in for the loops that STATUS then queries.
-func start(w *bus.Wiring, report bus.ViewsReport) {
+func start(w *bus.Wiring, report bus.ViewsReport, peers ...int) {
+	sessions := map[int]lease.Session{w.Self: {}}
+	for _, peer := range peers {
+		sessions[peer] = lease.Session{}
+	}
+	respondWith(w.Leases.Inspect, sessions)
+
 	w.Started = true
 	w.Views = &bus.ViewService{Inspect: make(chan chan<- bus.ViewsReport)}
 	respondWith(w.Views.Inspect, report)
@@ -91,7 +97,11 @@ func startWithEverySection(t *testing.T, w *bus.Wiring) {
 	state := views.State{Index: 12, Members: []uint64{w.Member, 8, shard.PlaceholderMember(2, 4)}}
 	state.Topology.Zones = shard.Zones{"west", "east", "north"}
 	w.Cluster.State.Store(&state)
-	start(w, bus.ViewsReport{State: state, Learnt: true, Lead: shard.PlaceholderMember(1, 4), Term: 3})
+	start(w, bus.ViewsReport{State: state, Learnt: true, Lead: shard.PlaceholderMember(1, 4), Term: 3}, 1)
+
+	link := bus.NewLink()
+	link.SmallSegments.Store(new(true))
+	w.Links[1].Store(link)
 }
 
 // nodeCertificate returns a source with a new certificate for the node, which is valid for over 100 days.

@@ -9,6 +9,7 @@ import (
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/diskhealth"
+	"tandem/shard/lease"
 	"tandem/shard/readiness"
 	"tandem/shard/replica"
 	"tandem/shard/views"
@@ -183,6 +184,22 @@ var nodeMetrics = [...]metric{
 	// Leases, views, queues and Raft.
 	{"tandem_leases_lost_total", "Shard leases that expired before they were renewed.", counter, nil,
 		func(s *scrape) []sample { return []sample{{value: float64(s.viewCounts.LeasesLost)}} }},
+	{"tandem_peer_delay_seconds", "Longest recent delay of the pings to a peer.", gauge, []string{"peer"},
+		func(s *scrape) (all []sample) {
+			for _, p := range s.peers {
+				all = append(all, sample{p.DelaySeconds, []string{p.Node}})
+			}
+			return all
+		}},
+	{"tandem_peer_straggling", "1 if a peer keeps being late while another is prompt, by what is late.", gauge,
+		[]string{"peer", "symptom"}, func(s *scrape) (all []sample) {
+			for _, p := range s.peers {
+				for _, symptom := range []lease.Symptom{lease.SlowNetwork, lease.SlowDisk, lease.Pauses} {
+					all = append(all, sample{oneIf(p.Late == string(symptom)), []string{p.Node, string(symptom)}})
+				}
+			}
+			return all
+		}},
 	{"tandem_view_changes_total", "View changes of this node's shards, by reason.", counter,
 		[]string{"reason"}, func(s *scrape) (all []sample) {
 			for change, name := range shard.ViewChangeNames {

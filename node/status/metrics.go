@@ -31,6 +31,7 @@ type scrape struct {
 	conns    bus.ConnStats
 	repairs  []Repair
 	witness  textapi.Witness
+	peers    []textapi.Peer
 
 	oneReplica textapi.OneReplica
 	requests   textapi.RequestCounts
@@ -90,6 +91,7 @@ func (c nodeCollector) Collect(out chan<- prometheus.Metric) {
 		s.views = bus.InspectViews(&wiring.Peers)
 		s.repairs = Repairs(&wiring.Node, s.replicas)
 		s.witness = Witnessing(wiring)
+		s.peers = Peers(wiring)
 		s.oneReplica = bus.Query(wiring.OneReplica)
 		health = Node(&wiring.Node, WireReadiness(wiring), s.replicas, s.views)
 

@@ -41,6 +41,7 @@ type Status struct {
 	Nodes           int               `json:"nodes"`               // the length of Ring
 	OneReplica      *OneReplica       `json:"oneReplica,omitzero"` // started
 	Opening         bool              `json:"opening,omitempty"`   // the store is not open yet
+	Peers           []Peer            `json:"peers,omitempty"`     // started: the nodes that it pings
 	Placement       *Placement        `json:"placement,omitzero"`  // started, and only in a cluster with zones
 	Purge           *PurgeStatus      `json:"purge,omitzero"`      // started
 	Raft            *Raft             `json:"raft,omitzero"`       // started
@@ -139,6 +140,16 @@ type OneReplica struct {
 	ObservedSeconds float64   `json:"observedSeconds"`
 	Seconds         float64   `json:"seconds"`         // during which any shard had none
 	LedShardSeconds float64   `json:"ledShardSeconds"` // summed over the shards that the node led
+}
+
+// Peer is what a node knows about another one from its pings.
+type Peer struct {
+	Node         string  `json:"node"`
+	Responds     bool    `json:"responds"`
+	DelaySeconds float64 `json:"delaySeconds"`   // by how much the slowest recent round of pings took longer than usual
+	Late         string  `json:"late,omitempty"` // only for a straggler: network, disk or pauses
+
+	DropsLargePackets bool `json:"dropsLargePackets,omitempty"` // the path between the two does
 }
 
 // Placement judges a cluster's zones.
