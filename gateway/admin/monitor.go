@@ -68,7 +68,7 @@ func runMonitor(monitor *Monitor) {
 	subscribers := map[chan []byte]bool{}
 	ticker := time.NewTicker(refreshInterval)
 
-	var overview api.Overview
+	var builtAt time.Time               // when the last overview was finished
 	var latest []byte                   // the last overview sent; nil if the current subscribers have had none
 	var unservedSince map[int]time.Time // by shard
 	var samples []sample                // of the request metrics, oldest first
@@ -94,13 +94,13 @@ func runMonitor(monitor *Monitor) {
 			}
 
 			subscribers[s.Out] = true
-			if latest != nil && time.Since(overview.At) < refreshInterval {
+			if latest != nil && time.Since(builtAt) < refreshInterval {
 				s.Out <- latest
 				continue
 			}
 		}
 
-		overview = buildOverview(monitor)
+		overview := buildOverview(monitor)
 		overview.NodeOperation = monitor.NodeOperation.Load()
 		overview.Aggregators = forward.Describe(monitor.aggregators)
 		unservedSince = markMoving(&overview, unservedSince)
@@ -140,6 +140,10 @@ func runMonitor(monitor *Monitor) {
 			continue
 		}
 		latest = encoded.Bytes()
+
+		// Pause even after a slow overview. Otherwise clients would wait for further ones to subscribe and to cancel.
+		builtAt = time.Now()
+		ticker.Reset(refreshInterval)
 
 		// Only this goroutine sends on these channels, so a send cannot block once the channel is empty.
 		for out := range subscribers {

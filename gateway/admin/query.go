@@ -34,6 +34,40 @@ var (
 type Cluster struct {
 	Router *router.Router
 	Certs  certs.Source
+
+	// Only hurried sets these.
+	slack    time.Duration // replaces that of the slowest node
+	deadline time.Time     // of all exchanges together
+}
+
+// hurried returns a cluster whose exchanges wait only for as long as a majority of the nodes needs. So slow machines
+// get more time, but a sick node earns itself none.
+func hurried(cluster Cluster, nodes []router.Node) Cluster {
+	var slacks []time.Duration
+	for i := range nodes {
+		if nodes[i].Links != nil {
+			slacks = append(slacks, router.Slack(nodes[i:i+1]))
+		}
+	}
+	slices.Sort(slacks)
+	if slacks != nil {
+		cluster.slack = slacks[len(slacks)/2]
+	}
+
+	const steps = 3 // to connect, to respond, and a further query
+	cluster.deadline = time.Now().Add(steps * (queryTimeout + cluster.slack))
+
+	return cluster
+}
+
+// allow returns how long a step of an exchange may take, given its timeout on quiet machines and the slack of the
+// slowest node.
+func allow(cluster Cluster, timeout, slack time.Duration) time.Duration {
+	if cluster.deadline.IsZero() {
+		return timeout + slack
+	}
+
+	return min(timeout+cluster.slack, time.Until(cluster.deadline))
 }
 
 func clusterOf(monitor *Monitor) Cluster {
@@ -69,13 +103,13 @@ func askEach[T any](slots []shard.Slot, ask func(shard.Slot) T) []T {
 func exchange(cluster Cluster, route peer.Route, timeout time.Duration, commands []string, responses ...any) (
 	int, error) {
 	slack := router.Slack(cluster.Router.Views.Load().Nodes)
-	conn := peer.Reach(route.Names, min(timeout, surveyTimeout)+slack, route.Name, cluster.Certs)
+	conn := peer.Reach(route.Names, allow(cluster, min(timeout, surveyTimeout), slack), route.Name, cluster.Certs)
 	if conn.Err != nil {
 		return 0, fmt.Errorf("%w: %w", errNotSent, conn.Err)
 	}
 	defer conn.Raw.Close()
 
-	_ = conn.Raw.SetDeadline(time.Now().Add(timeout + slack))
+	_ = conn.Raw.SetDeadline(time.Now().Add(allow(cluster, timeout, slack)))
 	_, _ = io.WriteString(conn.Raw, strings.Join(commands, "\n")+"\n") // if this fails, so does the read
 	lines := json.NewDecoder(conn.In)
 

@@ -189,7 +189,8 @@ func TestASurveyOfCopiesIncludesANodeThatWasSeenToLeave(t *testing.T) {
 	}
 }
 
-func TestTheStatusSaysWhatToKeepWhileAShardIsAtRisk(t *testing.T) {
+// monitorAtRisk returns a monitor, not yet running, of a cluster whose shard is out of sync.
+func monitorAtRisk(t *testing.T) (*Monitor, removalRig) {
 	r := newRemovalRig(t, true)
 	for _, n := range append(r.nodes, r.fourth) {
 		status := textapi.Status{Node: n.Name, Started: true}
@@ -207,6 +208,12 @@ func TestTheStatusSaysWhatToKeepWhileAShardIsAtRisk(t *testing.T) {
 
 	monitor := &Monitor{router: r.cluster.Router, metrics: metrics.New(), late: &atomic.Pointer[delays.Log]{}}
 	monitor.late.Store(&delays.Log{})
+
+	return monitor, r
+}
+
+func TestTheStatusSaysWhatToKeepWhileAShardIsAtRisk(t *testing.T) {
+	monitor, _ := monitorAtRisk(t)
 	got := strings.Join(buildOverview(monitor).Hints, "\n")
 	if !strings.Contains(got, "db-3 keeps former copies of shards 0 ") || strings.Count(got, "former copies") != 1 {
 		t.Errorf("got the hints %q, want one about the copy of db-3", got)

@@ -62,27 +62,27 @@ func fractionRepaired(r repairStatus) float64 { return float64(r.Done) / float64
 
 // queryNodes queries all nodes concurrently. It returns their reports indexed by node number, with an empty report for
 // each unused number.
-func queryNodes(monitor *Monitor, slots []shard.Slot) []nodeReport {
+func queryNodes(cluster Cluster, slots []shard.Slot) []nodeReport {
 	reports := make([]nodeReport, shard.MaxNodes)
-	copy(reports, askEach(slots, func(slot shard.Slot) nodeReport { return queryNode(monitor, slot) }))
+	copy(reports, askEach(slots, func(slot shard.Slot) nodeReport { return queryNode(cluster, slot) }))
 	return reports
 }
 
 // queryNode queries one node over a new connection.
-func queryNode(monitor *Monitor, slot shard.Slot) nodeReport {
+func queryNode(cluster Cluster, slot shard.Slot) nodeReport {
 	if slot.Status == shard.SlotEmpty {
 		return nodeReport{}
 	}
 
 	commands := []string{"STATUS", "SHARDS", "REPAIR"}
 	needed := len(commands) // the report is valid without the constraints
-	if len(monitor.router.Views.Load().Constraints.List) > 0 {
+	if len(cluster.Router.Views.Load().Constraints.List) > 0 {
 		commands = append(commands, listConstraints)
 	}
 
 	var r nodeReport
 	asked := time.Now()
-	done, err := exchange(clusterOf(monitor), peer.RouteTo(monitor.router.Book, slot), queryTimeout,
+	done, err := exchange(cluster, peer.RouteTo(cluster.Router.Book, slot), queryTimeout,
 		commands, &r.Status, &r.Shards, &r.Repairs, &r.Unique)
 	if done < needed {
 		return nodeReport{Err: err}
