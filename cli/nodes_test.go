@@ -263,3 +263,11 @@ func TestAMovedNodeIsListedWhereItResponds(t *testing.T) {
 		}
 	}
 }
+
+func TestAStragglerThatDoesNotRespondIsNotListedAsDead(t *testing.T) {
+	sick := api.ClusterNode{Name: "db-0", Late: &api.Lateness{Symptom: api.LateNetwork}}
+	got := nodesTable(api.ClusterNodes{Nodes: []api.ClusterNode{sick}})
+	if !strings.Contains(got, " late ") || strings.Contains(got, "dead") {
+		t.Errorf("got %s", got)
+	}
+}

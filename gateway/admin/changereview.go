@@ -68,7 +68,12 @@ func ReviewChange(survey NodeSurvey, request Change, dryRun textapi.ChangeResult
 	for _, n := range dryRun.After.Nodes {
 		receiver := shard.Receiver{Name: n.Name}
 		node := describeNode(survey, n)
-		if ring := dryRun.After.Ring; !node.Up && n.Member && slices.Contains(ring, n.Name) {
+		switch ring := dryRun.After.Ring; {
+		case !n.Member || !slices.Contains(ring, n.Name):
+		case node.Late != nil:
+			plan.Notes = append(plan.Notes, n.Name+" keeps being late, so the operation waits for it. Next, "+
+				removalAction(tryCuring, n.Name, ring))
+		case !node.Up:
 			plan.Notes = append(plan.Notes, n.Name+" does not respond, so the operation may have to wait for it. Next, "+
 				removalAction(tryStarting, n.Name, ring))
 		}

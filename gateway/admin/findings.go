@@ -69,10 +69,20 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 		}
 
 		var unready []api.Finding
-		if n.State != stateLive && n.State != stateStandby {
-			unready = append(unready, degraded(n.Name+" is "+n.State+": "+n.Reason, nodeAction(n, o.Ring, down)))
+		headline := n.Name + " is " + n.State + ": " + n.Reason
+		switch {
+		case n.State == stateStandby:
+		case n.BadPath != "":
+			unready = append(unready, degraded(n.BadPath, pathAdvice))
+		case isStraggler(n):
+			unready = append(unready, degraded(headline, stragglerAction(n, o.Ring, down)))
+		case n.State != stateLive:
+			unready = append(unready, degraded(headline, nodeAction(n, o.Ring, down)))
 		}
 		for _, check := range n.FailingChecks {
+			if isStraggler(n) && check.Name == "shards" { // it is kept out of them on purpose
+				continue
+			}
 			action := checkAction(n, check.Name, majorityLost, down)
 			unready = append(unready, degraded(n.Name+": "+check.Name+": "+check.Reason, action))
 		}
@@ -87,6 +97,7 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 	}
 
 	// The cluster as a whole.
+	findings = append(findings, linkFindings(o.Nodes)...)
 	findings = append(findings, buildFindings(o.Nodes)...)
 	findings = append(findings, clockFindings("this gateway", o.ClockSkew)...)
 	findings = append(findings, constraintFindings(o.Unique)...)

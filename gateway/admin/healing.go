@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"tandem/gateway/api"
@@ -30,21 +31,22 @@ func addHealing(o *api.Overview, reports []nodeReport) {
 			continue
 		}
 
-		o.Nodes[i].Healing = &api.Healing{State: h.State, Seconds: h.Seconds, Detail: healingDetail(h)}
+		detail := healingDetail(h, n.Late != nil)
+		o.Nodes[i].Healing = &api.Healing{State: h.State, Seconds: h.Seconds, Detail: detail}
 		if returned {
-			o.Hints = append(o.Hints, healingDetail(h))
+			o.Hints = append(o.Hints, detail)
 		}
 	}
 }
 
-// healingDetail puts the state of a node's healing into words.
-func healingDetail(h textapi.Healing) string {
+// healingDetail puts the state of a node's healing into words. A late node catches up, but is not readmitted.
+func healingDetail(h textapi.Healing, late bool) string {
 	left := time.Duration(h.Seconds) * time.Second
 
 	switch {
 	case h.State == textapi.HealingOff:
 		return "healing is off (--heal-after never), so the replicas of " + h.Node + " are not rebuilt"
-	case h.State == textapi.HealingPending && h.Sick:
+	case h.State == textapi.HealingPending && h.Sick && !late:
 		return fmt.Sprintf("%s is not catching up; unless it does, healing begins in %v, and rebuilds its replicas on "+
 			"the other nodes", h.Node, left)
 	case h.State == textapi.HealingPending:
@@ -80,7 +82,10 @@ func healingFindings(n api.NodeOverview) []api.Finding {
 	}
 
 	action := healingActions[n.Healing.State]
-	if n.Healing.State == textapi.HealingPending && n.State != stateDead { // it runs, so it cannot be started
+	switch pending := n.Healing.State == textapi.HealingPending; { // a node that runs cannot be started
+	case n.Late != nil:
+		action = strings.NewReplacer("start ", "cure ", "started ", "cured ").Replace(action)
+	case pending && n.State != stateDead:
 		action = "check the disk, network and log of %s before then to avoid the rebuild"
 	}
 

@@ -86,7 +86,10 @@ func describeNode(survey NodeSurvey, n textapi.Node) api.ClusterNode {
 	node := api.ClusterNode{Name: n.Name, Address: n.Address, Status: n.Status, Member: n.Member, Leads: n.Leads,
 		Backs: n.Backs, Target: n.Target, Zone: n.Zone, Reason: "this gateway has not learned of the node yet"}
 
+	peers := peerReports{}
 	for _, r := range append(slices.Clone(survey.reports), survey.newcomer) {
+		peers[r.status.Node] = r.status.Peers
+
 		switch {
 		case r.route.Name != n.Name || node.Up:
 		case r.err != nil:
@@ -104,6 +107,7 @@ func describeNode(survey NodeSurvey, n textapi.Node) api.ClusterNode {
 			}
 		}
 	}
+	node.Late = latenessOf(peers, n.Name)
 
 	return node
 }

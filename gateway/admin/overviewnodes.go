@@ -17,8 +17,8 @@ import (
 // The states of a node.
 const (
 	stateLive    = "live"
-	stateSuspect = "suspect" // the node is not ready, or either the gateway's link to it or the status query fails
-	stateDead    = "dead"    // the gateway's link to the node is down, and the status query fails too
+	stateSuspect = "suspect" // the node is not ready or straggles, or the gateway's link or the status query fails
+	stateDead    = "dead"    // the gateway's link is down, the status query fails, and no peer hears it
 
 	// stateStandby is the state of a joining or leaving node that has no replicas. A joining node gets one of the other
 	// states instead if a problem keeps it from receiving replicas.

@@ -9,6 +9,7 @@ import (
 	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/readiness"
+	"tandem/wire/textapi"
 )
 
 const (
@@ -37,7 +38,12 @@ func describeShards(set *router.ViewSet, links []api.NodeHealth, reports []nodeR
 			s.Learner = set.Nodes[learner].Name
 		}
 
-		// So far the shard counts as served if the link to its leader is up. The leader's report can only refute that.
+		if !s.Served && relays(&reports[v.Backup], i, s.Leader) && links[v.Backup].Up {
+			s.Served = true
+			s.Reason = ""
+		}
+
+		// So far the shard counts as served if requests reach its leader. The leader's report can only refute that.
 		leader := reports[v.Leader]
 		at := slices.IndexFunc(leader.Shards, func(r replicaStatus) bool { return r.Shard == i && r.Role != "learner" })
 		switch cause := causeOf(leader.Status); {
@@ -73,6 +79,19 @@ func describeShards(set *router.ViewSet, links []api.NodeHealth, reports []nodeR
 		shards = append(shards, s)
 	}
 	return shards
+}
+
+// relays reports whether a node passes a shard's requests on to its leader (rule R21). A backup that is in sync must
+// have a lease, which shows that the leader runs. For any other, the leader must respond to pings.
+func relays(backup *nodeReport, s int, leader string) bool {
+	hearsLeader := slices.ContainsFunc(backup.Status.Peers, func(p textapi.Peer) bool {
+		return p.Node == leader && p.Responds
+	})
+
+	return slices.ContainsFunc(backup.Shards, func(r replicaStatus) bool {
+		mayRelay := !r.Stalled || (!r.InSync && hearsLeader)
+		return r.Shard == s && r.Role == "backup" && mayRelay
+	})
 }
 
 // markMoving sets Moving on the shards that have been unserved so briefly that they may just be changing leaders. It

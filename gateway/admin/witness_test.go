@@ -56,7 +56,7 @@ func TestStatusShowsWitnesses(t *testing.T) {
 		set := &router.ViewSet{Nodes: []router.Node{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}},
 			Views: []shard.View{{Epoch: 5, Backup: 1}}}
 		o := api.Overview{Nodes: []api.NodeOverview{{Name: "db-0", State: stateLive}},
-			Shards: describeShards(set, []api.NodeHealth{{Up: c.reports[0].Shards != nil}}, c.reports[:])}
+			Shards: describeShards(set, []api.NodeHealth{{Up: c.reports[0].Shards != nil}, {}}, c.reports[:])}
 		addReplication(&o.Shards[0], set.Views[0], set.Nodes, c.reports[:])
 		o.Health, o.Findings = diagnose(&o, CopySurvey{}, nil)
 		if got := o.Shards[0].Replication; got != c.replication || o.Health != c.health {

@@ -42,6 +42,8 @@ type ClusterNode struct {
 
 	// ReachedAt is where the node responded, if that is not Address, which the cluster has recorded.
 	ReachedAt string `json:"reachedAt,omitempty"`
+
+	Late *Lateness `json:"late,omitempty"` // as in NodeOverview
 }
 
 // NodeOperation is an unfinished change of the cluster's nodes, such as adding one. Its sizes and times are estimates.

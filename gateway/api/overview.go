@@ -110,7 +110,8 @@ type NodeOverview struct {
 
 	ClockSkew int64 `json:"clockSkewSeconds,omitempty"` // as in Overview
 
-	Healing *Healing `json:"healing,omitempty"` // nil unless the node is dead or sick, or waits for its share
+	Healing *Healing  `json:"healing,omitempty"` // nil unless the node is dead or sick, or waits for its share
+	Late    *Lateness `json:"late,omitempty"`    // nil unless it keeps being late for other nodes
 
 	// Only the findings use these.
 	Events     EventSpace      `json:"-"`
@@ -121,7 +122,24 @@ type NodeOverview struct {
 
 	BadCertificate bool `json:"-"` // the node or the gateway rejects the other's certificate
 	NoAddress      bool `json:"-"` // neither the roster nor the gateway's settings say where the node is
+
+	BadPath    string   `json:"-"` // what is wrong with the path from this gateway, if the other nodes have no complaint
+	LosesLarge []string `json:"-"` // the processes whose large packets to or from the node vanish
 }
+
+// Lateness says how a node keeps being late while others are prompt.
+type Lateness struct {
+	Symptom string   `json:"symptom"`
+	To      []string `json:"to"` // the nodes that say so
+}
+
+// The values of Lateness.Symptom.
+const (
+	LateNetwork = "network"
+	LateDisk    = "disk"
+	LatePauses  = "pauses"
+	LateLink    = "link" // the node and one other are late only for each other
+)
 
 // NodeUsage is what a node's process consumes.
 type NodeUsage struct {

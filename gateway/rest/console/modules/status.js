@@ -116,6 +116,7 @@ const showNodes = o => fill('nodes', o.nodes.map(n => ({...n, witnessed: witness
       make('p', {}, ['dead', 'standby'].includes(n.state) ? n.reason : `leads ${n.leads}, backs ${n.backs} · disk ${n.disk.state || 'unknown'}`));
     const process = describeProcess(n, o.at);
     if (process) node.append(make('p', {}, process));
+    if (n.late) node.append(make('p', {}, `late for ${n.late.to.join(', ')}: ${n.late.symptom}`));
     if (n.healing) node.append(make('p', {}, n.healing.detail));
     if (witnessedBy(o, n) > 0) node.append(make('p', {}, `witness of ${count(witnessedBy(o, n), 'shard')}`));
     if (n.state !== 'dead' && n.disk.size) {
