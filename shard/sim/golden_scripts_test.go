@@ -84,7 +84,7 @@ var goldenScripts = map[string][]scene{
 			64 writes at most (R17).`, brief: true,
 			until: []string{"db-0", "peer stored", "LSN 21"}},
 		{text: `6. A backup that was away once is readmitted as soon as it has caught up and promises leases
-			(R17). Then comes the barrier, in three steps whose order matters (R7). The first: the
+			(R112). Then comes the barrier, in three steps whose order matters (R7). The first: the
 			leader sets the barrier ("ack required"). From now on it treats the backup as in sync: new writes wait for it,
 			and a lease is needed. For the view that it is about to propose may be in force before it hears of
 			that.`,
