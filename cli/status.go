@@ -168,6 +168,9 @@ func describeRepairs(nodes []api.NodeOverview) (repairs []string) {
 		}
 
 		text := fmt.Sprintf("%s: %.0f %%, %s to go", n.Name, 100*n.Repair.Done, shard.Quantity(n.Repair.ToGo, "write"))
+		if n.Late != nil { // it is never readmitted meanwhile, so a percentage would mean nothing
+			text = fmt.Sprintf("%s: kept out while it is late, %s behind", n.Name, shard.Quantity(n.Repair.ToGo, "write"))
+		}
 		if n.Repair.Snapshots > 0 {
 			text += fmt.Sprintf(", %d of %s by snapshot", n.Repair.Snapshots, shard.Quantity(n.Repair.Shards, "shard"))
 		}

@@ -129,8 +129,8 @@ func symptomOf(late *api.Lateness) symptom {
 
 // stragglerAction returns the advice for a straggler. down says whether any shard is unserved.
 func stragglerAction(n api.NodeOverview, ring []string, down bool) string {
-	action := "check " + symptomOf(n.Late).check + ". It is used only where it is needed, and returns by itself 3 to " +
-		"24 s after it is prompt again, or at once after a restart"
+	action := "check " + symptomOf(n.Late).check + ". " + n.Name + " is used only where it is needed. Once cured, it " +
+		"returns by itself within 3 to 24 s; a restart skips that wait"
 
 	switch {
 	case down: // it may have the only copy of a shard, so do not suggest removing it

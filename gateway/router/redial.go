@@ -95,6 +95,8 @@ func runLink(router *Router, link *Link) {
 			connected := time.Now()
 			if s.process == lastProcess { // the node has not restarted, so it may only have been slow
 				noteDelay(link, router.Config.Silence)
+			} else if lastProcess != 0 { // a restart may be the cure, so it ends a probation
+				link.conduct.Store(&conduct{})
 			}
 			lastProcess = s.process
 

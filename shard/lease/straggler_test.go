@@ -259,3 +259,15 @@ func TestEvictionDoesNotProlongAProbation(t *testing.T) {
 	}
 	t.Error("the peer is still a straggler four seconds after its cure")
 }
+
+func TestOnlyPausesThatBothNodesHaveAreIgnored(t *testing.T) {
+	w := sicken(t)
+	w.now += 200 * ms
+	w.pings[1].Paused = true
+
+	for _, want := range []Symptom{SlowNetwork, Pauses} {
+		if w.run(1500); SymptomOf(w.sessions[1]) != want {
+			t.Errorf("at %d ms: got %q, want %q", w.now/ms, SymptomOf(w.sessions[1]), want)
+		}
+	}
+}

@@ -125,7 +125,8 @@ const showNodes = o => fill('nodes', o.nodes.map(n => ({...n, witnessed: witness
     }
     if (n.repair.shards > 0) {
       const left = n.repair.secondsLeft > 0 ? `, ${Math.ceil(n.repair.secondsLeft)} s left` : '';
-      const what = n.state === 'dead' ? 'waiting for this node' : 'catching up';
+      const running = n.late ? 'kept out while it is late' : 'catching up';
+      const what = n.state === 'dead' ? 'waiting for this node' : running;
       node.append(bar(`Repair: ${percent.format(n.repair.done)} done · ${count(n.repair.shards, 'shard')} ${what}, `
         + `${count(n.repair.toGo, 'write')} to go${left}`, {class: 'repairing', value: n.repair.done}));
     }
