@@ -51,7 +51,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} shards led by {{ $labels.node }} have no backup replica in sync"
-          action: "Start the missing node, and do not stop {{ $labels.node }}."
+          action: "Start or cure the node that tandem status names, and do not stop {{ $labels.node }}."
       - alert: TandemOneCopy
         expr: count(min by (shard) (tandem_shard_copies) == 1) > 0
         for: 1m
@@ -64,19 +64,19 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has used over 80% of --witness-mb"
-          action: "Start the missing node, or reduce the write load. At the limit, new writes are stored on one disk only."
+          action: "Start or cure the node that tandem status names, or reduce the write load. At the limit, new writes are stored on one disk only."
       - alert: TandemHealing
         expr: max by (peer) (tandem_healing{state=~"running|done"}) == 1
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.peer }} is dead, so the other nodes take over its replicas"
-          action: "Start or replace it. Until then the others need more space, and the cluster lacks its vote."
+          summary: "{{ $labels.peer }} is dead or sick, so the other nodes take over its replicas"
+          action: "Start, cure or replace it. Until then the others need more space, and the cluster cannot rely on its vote."
       - alert: TandemHealingWaits
         expr: max by (peer) (tandem_healing{state="waiting"}) == 1
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "the replicas of the dead node {{ $labels.peer }} cannot be rebuilt"
+          summary: "the replicas of the dead or sick node {{ $labels.peer }} cannot be rebuilt"
           action: "Run tandem status for the cause. Fix that, or start or replace the node."
       - alert: TandemNodeLacks
         expr: max by (node, check) (tandem_node_lacks) == 1
@@ -92,7 +92,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.peer }} keeps being late, so the other nodes do without it"
-          action: "tandem status says whether its network, its disk or its pauses are the cause. Fix that, or drain or replace it."
+          action: "tandem status says whether its network, its disk or its pauses are the cause. Fix that, or replace it. With four or more nodes, you can also drain it."
       - alert: TandemRequestsFail
         expr: >
           sum(rate(tandem_requests_total{operation!~"health|live",status=~"5.."}[2m]))
