@@ -71,3 +71,16 @@ func TestTicksAreFrequentWhenSomethingCouldBecomeDue(t *testing.T) {
 		}
 	}
 }
+
+// Requests wait for a backup that is being readmitted, and it was promised nothing (rule R7).
+func TestSuspendedBackupIsNotAwaitedForItsReadmission(t *testing.T) {
+	p := sessionAt(0, alone, 1000*ms)
+	p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: claimsIn(2), Now: 1001 * ms},
+		Event{Kind: NoticeGiven, Notice: shard.AckRequired, Epoch: 2, Now: 1002 * ms},
+		Event{Kind: PingReceived, Store: 7, Start: 2, At: 1, Lease: 100 * ms, Unhealthy: true, Now: 1003 * ms},
+		Event{Kind: Ticked, Now: 1005 * ms})
+
+	if !hasProposal(&p.Shares[0]) {
+		t.Error("got no proposal to go on without the backup")
+	}
+}

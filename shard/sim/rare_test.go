@@ -57,7 +57,7 @@ var rareRuns = map[rare]run{
 	manyWitnessedBatches: {options: withUniqueArrays, seed: 18014398509482020},
 	revealedByLateLease:  {options: withResize | withFeed | withIndex | withAttributes | withUnique, seed: 72059440319851202},
 	emptiedSuffixOnDisk:  {options: slow, seed: 76},
-	releaseMeetsCancel:   {options: protocol6 | withResize, seed: 1884936628929},
+	releaseMeetsCancel:   {options: protocol6 | withResize, seed: 1355},
 	copyBeforeRecovery:   {options: withSlowness, seed: 18016197836290045},
 }
 

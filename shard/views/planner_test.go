@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"tandem/shard"
+
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 func TestNextStep(t *testing.T) {
@@ -22,6 +24,13 @@ func TestNextStep(t *testing.T) {
 		return func(s *State) {
 			noLearner(s)
 			s.Views[0] = shard.View{Epoch: 5, Leader: 1, Backup: 0, InSync: inSync}
+		}
+	}
+	witnessed := func(backup shard.SlotStatus) func(*State) {
+		return func(s *State) {
+			noLearner(s)
+			s.Version, s.Topology.Slots[0].Status = shard.NewestVersion, backup
+			s.Views[0] = shard.View{Epoch: 5, Leader: 1, Backup: 0, Witness: shard.Witness{Node: 2, Named: 5}}
 		}
 	}
 	cancelled := func(s *State) { s.Topology, _ = shard.Cancel(s.Topology, s.Views, s.Members, []bool{true}) }
@@ -49,6 +58,12 @@ func TestNextStep(t *testing.T) {
 			want: PlannerStep{Waiting: "d does not respond"}},
 		{name: "a repair", change: handedOver(false), want: PlannerStep{Waiting: "shard 0 is being repaired on a"}},
 		{name: "the leaving backup is gone", change: handedOver(false), presence: [5]Presence{0: Gone},
+			want: PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},
+		{name: "a repair beside a witness", change: witnessed(shard.SlotActive),
+			want: PlannerStep{Waiting: "shard 0 is being repaired on a"}},
+		{name: "a repair whose witness is gone", change: witnessed(shard.SlotActive), presence: [5]Presence{2: Gone},
+			want: PlannerStep{Entry: entryNumbers(EntryWitness, 0, 5, 6, 1, 0, 0, 0, 0)}},
+		{name: "the leaving backup may be a straggler", change: witnessed(shard.SlotLeaving),
 			want: PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},
 		{name: "the only replica is gone", change: handedOver(false), presence: [5]Presence{1: Gone},
 			want: PlannerStep{Waiting: "only complete replica"}},
@@ -89,5 +104,19 @@ func TestNextStep(t *testing.T) {
 			}
 			wantText(t, got.Waiting, c.want.Waiting)
 		})
+	}
+}
+
+// The store would otherwise join as the next node with its number (rule R65).
+func TestNoStepIsDueWhileACancelledStoreIsInRaft(t *testing.T) {
+	n := newServiceNet(t, 3, 1)
+	c := n.nodes[n.mustLead()].service
+	c.State.Topology.Operation.Kind = shard.ReplaceNode
+
+	for want, learners := range map[bool][]uint64{true: nil, false: {memberID(3, 1)}} {
+		c.Conf = &raftpb.ConfState{Learners: learners}
+		if got := isStepDue(&c, c.nextPlannerStep); got != want {
+			t.Errorf("with the Raft learners %x: got %t", learners, got)
+		}
 	}
 }
