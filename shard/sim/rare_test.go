@@ -48,7 +48,7 @@ var rareRuns = map[rare]run{
 	emptySuffixReturns:   {options: product, seed: 288230376151712036},
 	strandedWithoutViews: {options: noWitness, seed: 58546795155816684},
 	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 90073834206028962},
-	requestAfterTrigger:  {options: withResize, seed: 954764924016318847},
+	requestAfterTrigger:  {options: withResize, seed: 13267606305247254911},
 	corruptAsFormerGoes:  {options: lastCopy, seed: 499},
 	nearlyFullBlocker:    {options: withHealing, seed: 112591866712479880},
 	fullBlocker:          {options: withHealing, seed: 837669530690915196},
