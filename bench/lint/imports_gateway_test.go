@@ -12,7 +12,7 @@ var gatewayRows = map[string]row{
 	"gateway/admission": {imports: with(gatewayBase, "gateway/metrics", "gateway/router")},
 	"gateway/front":     {imports: with(gatewayBase, "gateway/api", "gateway/metrics")},
 	"gateway/router": {imports: []string{"wire", "internal/host", "wire/certs", "wire/peer", "shard", "shard/feed", "shard/unique",
-		"shard/search", "shard/index", "shard/admit", "gateway/api"}},
+		"shard/search", "shard/index", "shard/admit", "shard/lag", "gateway/api"}},
 	"gateway/admin": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/router", "gateway/forward",
 		"internal/shell")},
 	"gateway/rest": {imports: with(gatewayBase, "gateway/api", "gateway/metrics", "gateway/auth", "gateway/admission",

@@ -29,7 +29,7 @@ func sessionAt(self int, v shard.View, now int64) Session {
 func stepAll(p Session, events ...Event) (Session, []Effect) {
 	var out []Effect
 	for i := range events {
-		events[i].Lag = LagOf(Sessions{&p}, events[i].Sync, events[i].Now)
+		events[i].Lag = LagOf(Sessions{&p}, 0, events[i].Sync, events[i].Now)
 		p, out = Step(p, &events[i], out)
 	}
 	return p, out

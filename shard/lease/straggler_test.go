@@ -150,7 +150,7 @@ func TestAccusedNodeKeepsNobodyOut(t *testing.T) {
 	w := sicken(t)
 	w.step(2, Event{Kind: PongReceived, At: w.now, Accuses: true})
 
-	if measured := LagOf(w.sessions, 0, w.now); measured.Stragglers != 0 || measured.Accusers != 1<<2 {
+	if measured := LagOf(w.sessions, PromptPeers(w.sessions, w.now), 0, w.now); measured.Stragglers != 0 || measured.Accusers != 1<<2 {
 		t.Errorf("got %+v, want no straggler and one accuser", measured)
 	}
 }
