@@ -34,7 +34,7 @@ none, that lasts about 15 s. After the first 2 s, at most 1 % of requests may ex
 term or pause, a well node fails too, and requests may be late. Either way, none may fail, no shard may continue on
 one disk, and all must be in sync within 10 s of the cure, plus --max-stall.
 
-  flapping   its connections stand still for 0.6 of every 1.2 s
+  flapping   its connections stall for 0.6 of every 1.2 s
   freezes    it is paused for 0.5 of every 1 s
   distant    150 ms each way, also from the gateway
   starved    it runs for 20 of every 200 ms

@@ -25,7 +25,7 @@ type conduct struct {
 // observation is what a tick or a failure has shown about a link.
 type observation struct {
 	began, waited int64 // the wait that may be a lapse
-	delay         int64 // the longest one, whoever has caused it
+	delay         int64 // the longest delay, whether of the node or of this process
 	connected     bool
 }
 

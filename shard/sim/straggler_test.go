@@ -222,7 +222,11 @@ func (w *simWorld) noteTimeout(s *simStream) {
 }
 
 // isChoked reports whether a connection loses all its frames.
-func isChoked(s *simStream) bool { return !s.control && (s.gapped || s.from.choked || s.to.choked) }
+func isChoked(s *simStream) bool {
+	endIsChoked := s.from.choked || s.to.choked
+
+	return !s.control && (s.gapped || endIsChoked)
+}
 
 // cutOff cuts a node off from all other nodes and the gateways, until endPartitions.
 func (w *simWorld) cutOff(n *simNode) {
