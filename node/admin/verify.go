@@ -35,15 +35,13 @@ func handleDigest(wiring *bus.Wiring, args []string) any {
 	var reserved uint64
 	meta, err := store.NewCursor(scanned.Scan)
 	if err == nil {
-		err = store.WalkScan(scanned.Scan, []byte{shard.ReservationPrefix}, func(key, value []byte) bool {
-			switch key[0] {
-			case shard.UserPrefix:
+		from, to := []byte{shard.ReservationPrefix}, []byte{shard.UserPrefix + 1}
+		err = store.WalkScan(scanned.Scan, from, to, func(key, value []byte) bool {
+			if key[0] == shard.UserPrefix {
 				bucket := key[1]
 				found[bucket]++
-			case shard.ReservationPrefix:
+			} else {
 				reserved++
-			default:
-				return false
 			}
 
 			_, _ = hash.Write(key) // a hash never fails

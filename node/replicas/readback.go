@@ -43,7 +43,7 @@ func readBack(node *bus.Node, loops *bus.Replicas, db store.DB, s int, fx replic
 	// Sum up the users and reservations. Give up if the replica no longer waits for the result.
 	result := replica.Event{Kind: replica.SnapshotRead, Shard: s, Serial: fx.Serial}
 	reported := time.Now()
-	w := store.NewWalk(scan, []byte{0})
+	w := store.NewWalk(scan, []byte{shard.ReservationPrefix}, []byte{shard.UserPrefix + 1})
 	for err == nil && store.Advance(&w) {
 		id, isRecord := shard.KeyID(w.Key)
 		if !isRecord {

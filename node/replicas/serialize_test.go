@@ -81,7 +81,7 @@ func TestSnapshotsAreStored(t *testing.T) {
 
 		var stored uint64
 		count := func(_, _ []byte) bool { stored++; return true }
-		if err := store.WalkScan(store.OpenScan(wiring.DB, want.shard), []byte{shard.UserPrefix}, count); err != nil {
+		if err := store.WalkScan(store.OpenScan(wiring.DB, want.shard), []byte{shard.UserPrefix}, []byte(store.EndOfKeys), count); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if stored != want.users {

@@ -106,7 +106,7 @@ func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool,
 		r.Suffix, err = store.LoadSuffix(scan)
 	}
 	if err == nil && r.Suffix.Named > 0 && !hasData { // readMeta has stopped at the suffix, and data may follow it
-		above := store.NewWalk(scan, []byte{store.SuffixKey[0] + 1})
+		above := store.NewWalk(scan, []byte{store.SuffixKey[0] + 1}, []byte(store.EndOfKeys))
 		hasData = store.Advance(&above)
 		err = above.Err
 	}
@@ -137,7 +137,7 @@ type metadata struct {
 func readMeta(scan store.Scan, s int, now int64) (m metadata, err error) {
 	r := &m.replica
 
-	w := store.NewWalk(scan, []byte{0})
+	w := store.NewWalk(scan, []byte(store.FirstKey), []byte(store.EndOfKeys))
 	for store.Advance(&w) {
 		name := string(w.Key[:min(len(w.Key), len(store.MetaBucket))]) // all names of metadata have that length
 		isBookkeeping := name == store.MetaApplied || name == store.MetaIndexes || name == store.SuffixKey

@@ -115,7 +115,7 @@ func checkAcross(t *testing.T, db DB, state *acrossState) {
 	for s, live := range state.Live {
 		found := map[string]uint64{}
 		scan := OpenScan(db, s)
-		err := WalkScan(scan, []byte{shard.UserPrefix}, func(key, value []byte) bool {
+		err := WalkScan(scan, []byte{shard.UserPrefix}, []byte(EndOfKeys), func(key, value []byte) bool {
 			id, _ := shard.KeyID(key)
 			r, _ := DecodeValue(value) // a value that cannot be decoded gives LSN 0, which fails the comparison
 			found[id] = r.LSN

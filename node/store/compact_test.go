@@ -91,7 +91,7 @@ func countUsers(t *testing.T, db DB) (users int) {
 	t.Helper()
 	scan := OpenScan(db, 0)
 	defer CloseScan(scan)
-	mustDo(t, WalkScan(scan, []byte{shard.UserPrefix}, func(_, _ []byte) bool {
+	mustDo(t, WalkScan(scan, []byte{shard.UserPrefix}, []byte(EndOfKeys), func(_, _ []byte) bool {
 		users++
 		return true
 	}))

@@ -23,7 +23,7 @@ type Cursor struct {
 func NewCursor(scan Scan) (Cursor, error) {
 	c := Cursor{next: []byte{shard.ReservationPrefix}}
 
-	w := NewWalk(scan, []byte(MetaBucket))
+	w := WalkKind(scan, []byte(MetaBucket))
 	for Advance(&w) {
 		known, ok := AddMeta(&c.Meta, w.Key, w.Value)
 		if !known {
@@ -53,7 +53,7 @@ func ReadUsers(scan Scan, c Cursor, maxUsers, maxBytes int) ([]shard.Record, Cur
 	size := 0
 	reached := len(c.Counts) // the bucket of the first unread user
 
-	w := NewWalk(scan, c.next)
+	w := NewWalk(scan, c.next, []byte{shard.UserPrefix + 1})
 	for Advance(&w) {
 		bucket := 0 // a reservation precedes all buckets
 		count := &c.reservations

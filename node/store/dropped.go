@@ -69,8 +69,8 @@ func ReadEnd(db DB, s int) shard.Position {
 	defer CloseScan(scan)
 
 	var meta Meta
-	w := NewWalk(scan, []byte{MetaPrefix})
-	for Advance(&w) && w.Key[0] == MetaPrefix {
+	w := WalkKind(scan, []byte{MetaPrefix})
+	for Advance(&w) {
 		AddMeta(&meta, w.Key, w.Value)
 	}
 	if w.Err == nil && meta.Last > 0 {

@@ -164,8 +164,8 @@ func ReadEvents(scan Scan, after, last uint64, maxEntries, maxBytes int) ([]shar
 	var entries []shard.Entry
 	size := 0
 
-	w := NewWalk(scan, lsnKey(eventPrefix, after+1))
-	for Advance(&w) && w.Key[0] == eventPrefix {
+	w := WalkKind(scan, lsnKey(eventPrefix, after+1))
+	for Advance(&w) {
 		record, err := decodeEvents(w.Key, w.Value)
 		if err != nil {
 			return nil, err
@@ -193,8 +193,8 @@ func ReadEvents(scan Scan, after, last uint64, maxEntries, maxBytes int) ([]shar
 // CheckEventLog reports whether a replica's event log has any events (exists), and whether it has the replica's last
 // write, whose LSN is last (current).
 func CheckEventLog(scan Scan, last uint64) (exists, current bool, err error) {
-	w := NewWalk(scan, []byte{eventPrefix})
-	if !Advance(&w) || w.Key[0] != eventPrefix {
+	w := WalkKind(scan, []byte{eventPrefix})
+	if !Advance(&w) {
 		return false, false, w.Err
 	}
 

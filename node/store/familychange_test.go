@@ -65,7 +65,7 @@ func TestDropFreesTheFilesAfterTheLastScan(t *testing.T) {
 	}
 
 	users := 0
-	mustDo(t, WalkScan(scan, []byte{shard.UserPrefix}, func(_, _ []byte) bool {
+	mustDo(t, WalkScan(scan, []byte{shard.UserPrefix}, []byte(EndOfKeys), func(_, _ []byte) bool {
 		users++
 		return true
 	}))

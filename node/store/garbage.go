@@ -180,8 +180,8 @@ func ReservationBytes(db DB, s int, n uint64) (uint64, error) {
 	defer CloseScan(scan)
 
 	var read, size uint64
-	w := NewWalk(scan, []byte{shard.ReservationPrefix})
-	for read < min(n, space.SampleUsers) && Advance(&w) && w.Key[0] == shard.ReservationPrefix {
+	w := WalkKind(scan, []byte{shard.ReservationPrefix})
+	for read < min(n, space.SampleUsers) && Advance(&w) {
 		read++
 		size += uint64(len(w.Key) + keyTrailer + len(w.Value))
 	}

@@ -141,7 +141,7 @@ func ReadBuckets(scan Scan, counts *Buckets, first, end int) ([]shard.Record, er
 	var users []shard.Record
 	var found Buckets
 
-	w := NewWalk(scan, []byte{shard.UserPrefix, byte(first)})
+	w := WalkKind(scan, []byte{shard.UserPrefix, byte(first)})
 	for Advance(&w) {
 		id, isUser := shard.KeyID(w.Key)
 		if !isUser || int(w.Key[1]) >= end {

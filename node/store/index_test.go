@@ -182,7 +182,7 @@ func TestAProbeForAnAbsentEmailReadsNoBlock(t *testing.T) {
 
 	scan := OpenScan(db, 0)
 	defer CloseScan(scan)
-	if err := WalkScan(scan, nil, func(_, _ []byte) bool { return true }); err != nil {
+	if err := WalkScan(scan, []byte(FirstKey), []byte(EndOfKeys), func(_, _ []byte) bool { return true }); err != nil {
 		t.Fatal(err)
 	}
 	if present, absent := countFound(0), countFound(3000); present != 3000 || absent > 0 {

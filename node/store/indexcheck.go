@@ -50,7 +50,7 @@ func Expect(c *IndexCheck, records []index.Change) {
 
 // ReadIndexes reads up to maxKeys further keys of the indexes, and returns their size in bytes.
 func ReadIndexes(scan Scan, c *IndexCheck, maxKeys int) (size int, err error) {
-	w := NewWalk(scan, c.next)
+	w := NewWalk(scan, c.next, []byte(EndOfKeys))
 	for n := 0; Advance(&w); n++ {
 		if n == maxKeys {
 			c.next = bytes.Clone(w.Key)

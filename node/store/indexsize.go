@@ -53,7 +53,7 @@ func SampleIsFull(s *Sample) bool { return len(s.Users) >= sampleUsers || s.JSON
 // AddToSample adds the first users of a scan to s, until s is full. The first users are a random sample, because keys
 // are ordered by a hash of the id.
 func AddToSample(s *Sample, scan Scan) error {
-	w := NewWalk(scan, []byte{shard.UserPrefix})
+	w := WalkKind(scan, []byte{shard.UserPrefix})
 	for !SampleIsFull(s) && Advance(&w) {
 		id, isUser := shard.KeyID(w.Key)
 		if !isUser {

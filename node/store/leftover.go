@@ -60,8 +60,8 @@ func ReadLeftover(db DB, s int, collect bool) (left Leftover, hasHistory bool, e
 	defer CloseScan(scan)
 
 	var meta Meta
-	w := NewWalk(scan, []byte{MetaPrefix})
-	for Advance(&w) && w.Key[0] == MetaPrefix {
+	w := WalkKind(scan, []byte{MetaPrefix})
+	for Advance(&w) {
 		AddMeta(&meta, w.Key, w.Value)
 	}
 	left.Found = Total(found)
@@ -93,7 +93,7 @@ func readRange(db DB, s int, prefix []byte, collect bool, left *Leftover) (found
 	defer CloseScan(scan)
 
 	kind, bucket := prefix[0], prefix[1]
-	w := NewWalk(scan, prefix)
+	w := WalkKind(scan, prefix)
 	for Advance(&w) {
 		records := &left.Users
 		id, ok := shard.KeyID(w.Key)

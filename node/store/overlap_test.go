@@ -211,7 +211,7 @@ func recoverOverlapped(t *testing.T, db DB, want []uint64) format.Recovery {
 	var stored []uint64
 	scan := OpenScan(db, 0)
 	defer CloseScan(scan)
-	mustSucceed(t, WalkScan(scan, []byte{shard.UserPrefix}, func(_, value []byte) bool {
+	mustSucceed(t, WalkScan(scan, []byte{shard.UserPrefix}, []byte(EndOfKeys), func(_, value []byte) bool {
 		user, err := DecodeValue(value)
 		stored = append(stored, user.LSN)
 		return err == nil

@@ -197,7 +197,7 @@ func readStore(dir string) (users map[string]uint64, r format.Recovery, err erro
 			continue
 		}
 		scan := OpenScan(db, s)
-		err = errors.Join(err, WalkScan(scan, []byte{shard.UserPrefix}, func(key, value []byte) bool {
+		err = errors.Join(err, WalkScan(scan, []byte{shard.UserPrefix}, []byte(EndOfKeys), func(key, value []byte) bool {
 			id, isUser := shard.KeyID(key)
 			record, bad := DecodeValue(value)
 			first, _, _ := strings.Cut(record.Name, " ")

@@ -215,7 +215,7 @@ func TestReplayMatchesTheVerdict(t *testing.T) {
 		for _, s := range held {
 			users := 0
 			scan := OpenScan(db, s)
-			err = WalkScan(scan, []byte{shard.UserPrefix}, func(_, _ []byte) bool { users++; return true })
+			err = WalkScan(scan, []byte{shard.UserPrefix}, []byte(EndOfKeys), func(_, _ []byte) bool { users++; return true })
 			CloseScan(scan)
 			if err != nil || !slices.Contains(v.Missing, s) && v.End == walcheck.DamagedEnd && users != wants[s] {
 				t.Errorf("byte %d: shard %d has %d users, want %d; verdict %+v, error %v", at, s, users, wants[s], v,

@@ -252,7 +252,7 @@ func TestAScanCrossesFilesWithAWipe(t *testing.T) {
 	defer CloseScan(scan)
 
 	found := map[string]uint64{}
-	err := WalkScan(scan, []byte{shard.UserPrefix}, func(key, value []byte) bool {
+	err := WalkScan(scan, []byte{shard.UserPrefix}, []byte(EndOfKeys), func(key, value []byte) bool {
 		id, _ := shard.KeyID(key)
 		r, _ := DecodeValue(value) // a value that cannot be decoded gives LSN 0, which fails the comparison
 		found[id] = r.LSN

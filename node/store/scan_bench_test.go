@@ -52,7 +52,7 @@ func BenchmarkOpenScan(b *testing.B) {
 			defer CloseScan(scan)
 			for b.Loop() {
 				n := 0
-				_ = WalkScan(scan, []byte(MetaBucket), func(key, value []byte) bool {
+				_ = WalkScan(scan, []byte(MetaBucket), []byte(EndOfKeys), func(key, value []byte) bool {
 					n++
 					_, _, ok := ReadBucket(value)
 					return ok && string(key[:2]) == MetaBucket
@@ -66,7 +66,7 @@ func BenchmarkOpenScan(b *testing.B) {
 			scan := OpenScan(db, 0)
 			defer CloseScan(scan)
 			for b.Loop() {
-				_ = WalkScan(scan, []byte(MetaBucket+"\x70"), func(key, value []byte) bool { return false })
+				_ = WalkScan(scan, []byte(MetaBucket+"\x70"), []byte(EndOfKeys), func(key, value []byte) bool { return false })
 			}
 		})
 		b.Run(fmt.Sprint("rows100/", users), func(b *testing.B) {
@@ -74,7 +74,7 @@ func BenchmarkOpenScan(b *testing.B) {
 			defer CloseScan(scan)
 			for b.Loop() {
 				n := 0
-				_ = WalkScan(scan, []byte("u\x70"), func(_, value []byte) bool {
+				_ = WalkScan(scan, []byte("u\x70"), []byte(EndOfKeys), func(_, value []byte) bool {
 					n++
 					_, _ = DecodeValue(value)
 					return n < 100

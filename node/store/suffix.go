@@ -97,8 +97,8 @@ func deleteSuffixEntries(p *Part, family uint32, after, last uint64) {
 // returns ErrSuffix if there are entries but no description, if the description is malformed, or if there are entries
 // after the end that it states.
 func ReadSuffix(scan Scan) (shard.Suffix, error) {
-	w := NewWalk(scan, []byte(SuffixKey))
-	if !Advance(&w) || w.Key[0] != SuffixKey[0] {
+	w := WalkKind(scan, []byte(SuffixKey))
+	if !Advance(&w) {
 		return shard.Suffix{}, w.Err
 	}
 	if string(w.Key) != SuffixKey {
@@ -115,8 +115,8 @@ func ReadSuffix(scan Scan) (shard.Suffix, error) {
 			ErrSuffix, suffix.Named, suffix.Base, suffix.End)
 	}
 
-	w = NewWalk(scan, lsnKey(SuffixKey[0], suffix.End+1))
-	if Advance(&w) && w.Key[0] == SuffixKey[0] {
+	w = WalkKind(scan, lsnKey(SuffixKey[0], suffix.End+1))
+	if Advance(&w) {
 		return suffix, fmt.Errorf("%w: it has entries after its end, which is recorded as LSN %d", ErrSuffix, suffix.End)
 	}
 
@@ -135,7 +135,7 @@ func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries
 	defer msgpack.PutDecoder(decoder)
 
 	var entries []shard.Entry
-	w := NewWalk(scan, lsnKey(SuffixKey[0], after+1))
+	w := WalkKind(scan, lsnKey(SuffixKey[0], after+1))
 	for lsn := after + 1; lsn <= suffix.End && len(entries) < maxEntries && maxBytes > 0; lsn++ {
 		found := Advance(&w)
 		if w.Err != nil { // possibly an I/O error, so do not report the entry as corrupt
@@ -145,7 +145,7 @@ func ReadSuffixEntries(scan Scan, suffix *shard.Suffix, after uint64, maxEntries
 		value := bytes.NewReader(w.Value)
 		decoder.Reset(value)
 		entry, err := decodeEntry(decoder)
-		readable := found && w.Key[0] == SuffixKey[0] && err == nil
+		readable := found && err == nil
 		inPlace := entry.LSN == lsn && entry.Epoch == shard.EpochAt(suffix.History, lsn)
 		if !readable || !inPlace {
 			return nil, fmt.Errorf("%w: the entry at LSN %d is missing or malformed", ErrSuffix, lsn)

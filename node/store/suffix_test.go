@@ -95,7 +95,7 @@ func TestSuffixAgreesWithModel(t *testing.T) {
 		entries, err := ReadSuffixEntries(scan, &stored, stored.Base, 1<<20, 1<<30)
 		must(err)
 		keys := 0
-		must(WalkScan(scan, []byte{0}, func(key, _ []byte) bool {
+		must(WalkScan(scan, []byte{0}, []byte(EndOfKeys), func(key, _ []byte) bool {
 			if len(key) > 1 && bytes.HasPrefix(key, []byte(SuffixKey)) {
 				keys++
 			}

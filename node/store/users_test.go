@@ -65,7 +65,7 @@ func TestAScanNeverReturnsOlderVersions(t *testing.T) {
 
 	scan := OpenScan(corruptCopy(t, l.db, tablesAt(l.db, familyName(0), 1)[1].Name, firstBlock), 0)
 	defer CloseScan(scan)
-	err := WalkScan(scan, []byte{shard.UserPrefix}, func(_, value []byte) bool {
+	err := WalkScan(scan, []byte{shard.UserPrefix}, []byte(EndOfKeys), func(_, value []byte) bool {
 		user, _ := DecodeValue(value)
 		if user.LSN != 1003 {
 			t.Errorf("got a user at LSN %d, want 1003", user.LSN)

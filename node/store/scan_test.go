@@ -1,0 +1,126 @@
+package store
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/linxGnu/grocksdb"
+)
+
+// openWithSmallFiles returns a store of one shard, in which a few hundred keys fill many blocks, files and levels.
+func openWithSmallFiles(t *testing.T) DB {
+	db, err := openForTest(Options{Data: t.TempDir(), Shards: 1, CacheMB: 1, TableKB: 4})
+	if err == nil {
+		db, err = AddFamilies(db, []int{0})
+	}
+	mustDo(t, err)
+	t.Cleanup(func() { Close(db) })
+
+	return db
+}
+
+func keysOf(t *testing.T, w Walk, most int) (keys []string) {
+	for len(keys) < most && Advance(&w) {
+		keys = append(keys, string(w.Key))
+	}
+	mustDo(t, w.Err)
+
+	return keys
+}
+
+// A scan changes the bounds of open iterators, which RocksDB's interface does not promise to allow.
+func TestOneScanServesWalksWithAnyBounds(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	db := openWithSmallFiles(t)
+	model := map[string]bool{}
+	someKey := func() string { return fmt.Sprintf("%c%03d", "bdf"[rng.IntN(3)], rng.IntN(400)) }
+
+	for round := range 30 {
+		batch := grocksdb.NewWriteBatch()
+		if round%4 == 3 { // it begins at a prefix that no key has; see WipePart
+			kind := "bdf"[rng.IntN(3)]
+			batch.DeleteRangeCF(firstHandle(db), []byte{kind - 1}, []byte{kind + 1})
+			maps.DeleteFunc(model, func(key string, _ bool) bool { return key[0] == kind })
+		}
+		for range 200 {
+			if key := someKey(); rng.IntN(3) == 0 {
+				batch.DeleteCF(firstHandle(db), []byte(key))
+				delete(model, key)
+			} else {
+				batch.PutCF(firstHandle(db), []byte(key), []byte(strings.Repeat(key, 30)))
+				model[key] = true
+			}
+		}
+		mustDo(t, db.rocks.Write(db.write, batch))
+		batch.Destroy()
+		if round%3 != 0 {
+			mustDo(t, FlushShard(db, 0))
+		}
+
+		sorted := slices.Sorted(maps.Keys(model))
+		scan := OpenScan(db, 0)
+		for range 100 {
+			from, to, most := someKey(), someKey(), 1+rng.IntN(200)
+			from, to = min(from, to), max(from, to)
+			first, _ := slices.BinarySearch(sorted, from)
+			end, _ := slices.BinarySearch(sorted, to)
+			want := slices.Clone(sorted[first:end])
+
+			w := NewWalk(scan, []byte(from), []byte(to))
+			if w.backward = rng.IntN(2) == 0; w.backward {
+				slices.Reverse(want)
+			}
+			if got := keysOf(t, w, most); !slices.Equal(got, want[:min(most, len(want))]) {
+				t.Fatalf("round %d, from %s to %s, backward %v: got %v, want %v", round, from, to, w.backward, got, want)
+			}
+
+			key := someKey()
+			if value, err := GetFrom(scan, []byte(key)); err != nil || (value != nil) != model[key] {
+				t.Fatalf("round %d: got %q and the error %v for %s, which exists: %v", round, value, err, key, model[key])
+			}
+		}
+		CloseScan(scan)
+	}
+}
+
+func TestAWalkCrossesNoDeletedKeysBeyondItsEnd(t *testing.T) {
+	db := openWithSmallFiles(t)
+	mustDo(t, db.rocks.PutCF(db.write, firstHandle(db), []byte("d1"), nil))
+	for i := range 1000 {
+		for _, kind := range []string{"b", "f"} {
+			mustDo(t, db.rocks.DeleteCF(db.write, firstHandle(db), fmt.Append(nil, kind, i)))
+		}
+	}
+
+	runtime.LockOSThread() // RocksDB counts for each thread
+	defer runtime.UnlockOSThread()
+	const enableCount, deletesSkipped = 2, 11 // rocksdb_enable_count and rocksdb_internal_delete_skipped_count
+	grocksdb.SetPerfLevel(enableCount)
+	counters := grocksdb.NewPerfContext()
+	defer counters.Destroy()
+
+	for _, open := range []func(DB, int) Scan{OpenScan, OpenRawScan} {
+		scan := open(db, 0)
+		for name, c := range map[string]struct {
+			read    func()
+			crosses bool
+		}{
+			"all keys":      {func() { keysOf(t, NewWalk(scan, []byte(FirstKey), []byte(EndOfKeys)), 9) }, true},
+			"one kind":      {func() { keysOf(t, WalkKind(scan, []byte("d")), 9) }, false},
+			"backward":      {func() { keysOf(t, Walk{scan: scan, from: []byte("d"), to: []byte("e"), backward: true}, 9) }, false},
+			"a missing key": {func() { _, _ = GetFrom(scan, []byte("d2")) }, false},
+		} {
+			counters.Reset()
+			c.read()
+			if crossed := counters.Metric(deletesSkipped); (crossed > 0) != c.crosses {
+				t.Errorf("%s: crossed %d deleted keys", name, crossed)
+			}
+		}
+		CloseScan(scan)
+	}
+}
