@@ -203,7 +203,7 @@
 //	             and the group. It needs no index. The replica stops after about 20 ms or 512 KiB. With index, it
 //	             examines only the users whom indexes propose. From version 10, such a search can be for all of
 //	             shards, which ascend: after then applies to the first, and shard is where the whole page begins.
-//	             With more, a scan is unwelcome, so the indexes may waste more than it would cost
+//	             With more, which only version 10 sends, the indexes may waste more than a scan would cost
 //	hits         response to search. after is the last user that was examined, and empty if there was none. If more is
 //	             true, the shard may have further users, and the next search continues after that one. From
 //	             version 6, users is the number of matches if the selection asks for a count, and otherwise 0. For a
