@@ -30,7 +30,7 @@ type ListQuery struct {
 	IsGeneral bool // it has an Expression
 	Position  int  // the character, from 1, at which the parameter filter is invalid; 0 if it is not
 
-	ForbidsScan bool // scan=false: it fails if only a scan can serve it
+	ForbidsScan bool // scan=false: it fails if it must scan for lack of an index
 
 	Warning    FieldError    // for WarningHeader; there is none if Detail is empty
 	strict     bool          // a warning is an error
