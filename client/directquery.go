@@ -107,6 +107,8 @@ func queryClaim(l *limits, j *router.Job, q *api.ListQuery) (_ claim, wait time.
 	case j.Cost == router.CostRead:
 		forLookups := len(l.reserved) - 1
 		return slotClaim(l, forLookups), maxQueueWait
+	case j.Cost == router.CostHeavy:
+		return claim{budget: l.heavy, cost: 1, idle: l.idleScans}, time.Duration(j.Deadline - host.Clock())
 	case j.Cost == router.CostScan:
 		return claim{budget: l.scans, cost: 1, idle: l.idleScans}, time.Duration(j.Deadline - host.Clock())
 	case q.Search.Count:

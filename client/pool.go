@@ -21,7 +21,7 @@ const (
 	readBudget   = 4000
 	minQueryCost = 64 // even a count makes work for every shard
 
-	maxScans = 2 // as in a gateway
+	maxScans = 2 // as in a gateway, and likewise for heavy queries
 
 	idleBulkWaves = 4 // how many waves of large requests are kept for reuse
 )
@@ -37,6 +37,7 @@ type limits struct {
 	batches budget
 	gets    budget // for GetMany
 	queries budget // for pages and counts
+	heavy   budget // for queries by indexes that have proved dearer than a page
 	scans   budget
 
 	// The waves that are kept for reuse, by the size of their requests. There are only as many as were ever in use at
@@ -54,6 +55,7 @@ func newLimits(life context.Context, slots, shards int) *limits {
 		batches:   newBudget(life, batchBudget),
 		gets:      newBudget(life, readBudget),
 		queries:   newBudget(life, readBudget),
+		heavy:     newBudget(life, maxScans),
 		scans:     newBudget(life, maxScans),
 		idle:      make(chan *router.Wave, slots),
 		idleBulk:  make(chan *router.Wave, idleBulkWaves),
@@ -171,7 +173,7 @@ func giveBack(g grant, w *router.Wave) {
 
 // drain waits for the requests in flight, by taking everything. Scans are left to fail, because they may take long.
 func drain(l *limits) {
-	common := []chan struct{}{l.shared, l.batches.used, l.gets.used, l.queries.used}
+	common := []chan struct{}{l.shared, l.batches.used, l.gets.used, l.queries.used, l.heavy.used}
 	for _, slots := range append(common, l.reserved...) {
 		for range cap(slots) {
 			slots <- struct{}{}
