@@ -144,3 +144,15 @@ func TestTheDeadlineBeginsAfterTheWaitForRoom(t *testing.T) {
 		t.Errorf("got %v after trying for %v", err, tried)
 	}
 }
+
+func TestAQueryWaitsOnlyForThoseOfItsOwnCost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLimits(t.Context(), defaultMaxInFlight, defaultShards)
+		for _, cost := range []router.Cost{router.CostScan, router.CostHeavy, router.CostList} {
+			c, _ := queryClaim(l, &router.Job{Cost: cost}, &api.ListQuery{Limit: 20})
+			if held := takeAll(t, c); len(held) == 0 || (cost != router.CostList && len(held) != maxScans) {
+				t.Errorf("beside all the dearer queries that fit, %d of the cost %d are in flight", len(held), cost)
+			}
+		}
+	})
+}

@@ -14,6 +14,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/search"
+	"tandem/wire"
 )
 
 // RocksDB's counters of the steps in a memtable, by their numbers in rocksdb/c.h.
@@ -150,5 +151,25 @@ func TestNoIndexMakesAQueryMuchDearerThanAScan(t *testing.T) {
 	}
 	if outcomes[true] < 50 || outcomes[false] < 50 {
 		t.Errorf("the indexes gave up on %d queries, and not on %d", outcomes[true], outcomes[false])
+	}
+}
+
+func TestAFrameEndsWhenItsQueryStopsBeingCheap(t *testing.T) {
+	n := newIndexedNode(t, "attributes.org")
+	for i, id := range someIDs(5000) {
+		n.write(shard.Record{ID: id, Attributes: fmt.Sprintf(`{"org":%d}`, i%20)}, false)
+	}
+	q := wire.Selection{Order: "name", Terms: []search.Term{{Field: `"org"`, Op: search.Equal, Value: "1", Then: 1}}}
+	cheap := uint64(search.CheapWork(nodetest.Layout.Shards))
+
+	for _, earlier := range []uint64{0, cheap / 2, cheap, cheap + 1} {
+		hits, err := n.respond(wire.Message{Set: []uint64{2, 3, 7}, Limit: 20, Selection: &q, Wasted: earlier})
+		total := earlier + hits.Wasted
+		if err != nil || hits.More != (earlier <= cheap) || total <= cheap {
+			t.Errorf("after %d: got the error %v, more = %v and a total of %d", earlier, err, hits.More, total)
+		}
+		if hits.More && total > cheap+cheap/10 {
+			t.Errorf("after %d: the query stayed cheap until %d, want about %d", earlier, total, cheap)
+		}
 	}
 }
