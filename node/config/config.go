@@ -26,7 +26,7 @@ type Config struct {
 	Indexes string `help:"Indexes that a new cluster starts with, comma-separated: email, group, name, created, updated, attributes.KEY, attributes.KEY.KEY, email:unique or attributes.KEY:unique; the same on every node. Options go before the colon: attributes.KEY+each+ignore-case+per-group:unique. An existing cluster ignores this; use \"tandem index\" there." placeholder:"email,group" sep:","`
 
 	// Storage.
-	CacheMB          uint64        `name:"cache-mb" help:"Size of RocksDB's block cache in MiB; 0 means a sixteenth of the available memory, but at least 128 and at most 512 MiB, and never more than an eighth. Separate caches of recently used users take up to a quarter of this value on top, or 32 MiB if it is 0." default:"0"`
+	CacheMB          uint64        `name:"cache-mb" help:"Size of RocksDB's block cache in MiB; 0 fits it to the shards that clients read at this node. Its limit is then a sixteenth of the available memory, but at least 128 and at most 512 MiB, and never more than an eighth. Separate caches of recently used users take up to a quarter of this value on top, or 32 MiB if it is 0." default:"0"`
 	TableKB          uint64        `name:"table-kb" hidden:"" help:"Size of RocksDB's table files in KiB, so that tests get many files and levels from little data."`
 	WalKeepMB        uint64        `name:"wal-keep-mb" help:"Max size of the WAL that is retained so that a dead node can later catch up, in MiB. Less is retained if the disk is short of room. The last few seconds are always retained." default:"1024"`
 	PurgeWithin      time.Duration `name:"purge-within" help:"How long deleted and overwritten values may stay in this node's files; 0 for no limit." default:"24h"`

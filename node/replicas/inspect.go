@@ -30,6 +30,7 @@ func inspect(replicas []Replica, measured lag.Lag) []bus.ReplicaInfo {
 			Requests:    r.requests,
 			ViewCounts:  r.viewCounts,
 			Now:         host.Clock(),
+			Queried:     r.queried,
 			DB:          r.db,
 			Replication: r.replication,
 		}

@@ -282,7 +282,7 @@ func TestUnreadableShardsFindsEveryFile(t *testing.T) {
 func TestOtherIteratorsReportAnUnreadableFile(t *testing.T) {
 	t.Parallel()
 	c := Options{Data: t.TempDir(), Shards: 1, CacheMB: 1}
-	o := databaseOptions(c)
+	o := databaseOptions(c, grocksdb.NewLRUCache(1<<20))
 	o.SetCreateIfMissingColumnFamilies(true)
 	names := []string{"default", raftFamily}
 	rocks, families, err := grocksdb.OpenDbColumnFamilies(o, c.Data, names, []*grocksdb.Options{o, o})

@@ -29,7 +29,7 @@ func Salvage(from, to string) error {
 		return err
 	}
 
-	options := databaseOptions(Options{Data: to, CacheMB: 8})
+	options := databaseOptions(Options{}, grocksdb.NewLRUCache(8<<20))
 	options.SetParanoidChecks(false)
 	names, err := grocksdb.ListColumnFamilies(options, to)
 	if err != nil {
