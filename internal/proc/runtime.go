@@ -30,21 +30,28 @@ func TuneRuntime(gcPercent int, maxHeap, offHeap int64) {
 }
 
 const (
-	ballastBytes    = 24 << 20
-	ballastMinLimit = 256 << 20 // below this heap limit, the ballast would be too large a share of the heap
+	minGarbage     = 20 << 20  // the bytes that a ballast lets a program allocate between two collections
+	maxBallastSize = 100 << 20 // so a GOGC below 20 still means less garbage
 )
 
-// Ballast returns an unused block of memory, or nil if memory is tight. The block enlarges the live heap, so the
-// garbage collector runs less often while the real heap is small. That matters with one CPU, where each collection
-// delays all requests by about 10 ms. The block is never touched, so its only cost is that more garbage accumulates.
+// Ballast returns an unused block of memory. The block enlarges the live heap, so the garbage collector runs less often
+// while the real heap is small. That matters with one CPU, where each collection delays all requests by about 10 ms.
+//
+// The block is never touched, so its only cost is minGarbage, whatever GOGC is. It takes no room from the real heap
+// either, because Ballast raises the heap limit by its size.
 //
 // Call Ballast between TuneRuntime and UseHugePages, and keep the block alive.
 func Ballast() []byte {
-	if min(AvailableMemory()/2, debug.SetMemoryLimit(-1)) < ballastMinLimit {
+	percent := debug.SetGCPercent(100) // only the setter returns it
+	debug.SetGCPercent(percent)
+	if percent <= 0 { // the collector is off, or is meant to run all the time
 		return nil
 	}
 
-	return untouchedBlock(ballastBytes)
+	size := int64(min(minGarbage/percent*100, maxBallastSize))
+	debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), math.MaxInt64-size) + size)
+
+	return untouchedBlock(int(size))
 }
 
 // untouchedBlock allocates a block on the heap without making it resident. Its contents are arbitrary. With make, the

@@ -7,16 +7,23 @@ import (
 	"testing"
 )
 
-// Under a tight GOMEMLIMIT, a ballast would make the collector run continuously.
-func TestATightHeapLimitGetsNoBallast(t *testing.T) {
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(64 << 20))
-	if got := len(Ballast()); got != 0 {
-		t.Errorf("a limit of 64 MiB: got a ballast of %d bytes", got)
-	}
+// If it counted against a tight GOMEMLIMIT, a ballast would make the collector run continuously.
+func TestABallastLeavesGOGCAndGOMEMLIMITTheirMeaning(t *testing.T) {
+	const limit = 64 << 20
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
 
-	debug.SetMemoryLimit(1 << 30)
-	if got := len(Ballast()); got == 0 && AvailableMemory() >= 1<<30 {
-		t.Error("a limit of 1 GiB: got no ballast")
+	for percent, wantMiB := range map[int]int{-1: 0, 5: 100, 20: 100, 100: 20, 400: 5} {
+		debug.SetGCPercent(percent)
+		debug.SetMemoryLimit(limit)
+		size := len(Ballast())
+
+		if gotMiB := (size + 1<<19) >> 20; gotMiB != wantMiB {
+			t.Errorf("GOGC=%d: got a ballast of %d MiB, want %d", percent, gotMiB, wantMiB)
+		}
+		if left, after := debug.SetMemoryLimit(-1)-int64(size), debug.SetGCPercent(100); left != limit || after != percent {
+			t.Errorf("GOGC=%d: got GOGC=%d, and a limit of %d bytes besides the ballast", percent, after, left)
+		}
 	}
 }
 
