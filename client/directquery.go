@@ -111,11 +111,17 @@ func queryClaim(l *limits, j *router.Job, q *api.ListQuery) (_ claim, wait time.
 		return claim{budget: l.heavy, cost: 1, idle: l.idleScans}, time.Duration(j.Deadline - host.Clock())
 	case j.Cost == router.CostScan:
 		return claim{budget: l.scans, cost: 1, idle: l.idleScans}, time.Duration(j.Deadline - host.Clock())
-	case q.Search.Count:
-		return bulkClaim(l, l.queries, minQueryCost), maxQueueWait
 	}
 
-	return bulkClaim(l, l.queries, max(int(q.Limit), minQueryCost)), maxQueueWait
+	users := max(int(q.Limit), minQueryCost)
+	if q.Search.Count {
+		users = minQueryCost
+	}
+	if j.Cost == router.CostNarrow {
+		return bulkClaim(l, l.narrow, users), maxQueueWait
+	}
+
+	return bulkClaim(l, l.queries, users), maxQueueWait
 }
 
 // awaitQueryRetry pauses a query whose index or constraint is not ready, which the router does not wait for. It reports

@@ -17,7 +17,7 @@ const (
 	batchBudget = 4 * maxPartCost         // the total cost of the parts of batches
 
 	// readBudget is a number of users. GetMany has one such budget. Pages and counts, which need every shard, share
-	// another.
+	// two others.
 	readBudget   = 4000
 	minQueryCost = 64 // even a count makes work for every shard
 
@@ -37,6 +37,7 @@ type limits struct {
 	batches budget
 	gets    budget // for GetMany
 	queries budget // for pages and counts
+	narrow  budget // for counts and small pages by indexes, such as logins
 	heavy   budget // for queries by indexes that have proved dearer than a page
 	scans   budget
 
@@ -55,6 +56,7 @@ func newLimits(life context.Context, slots, shards int) *limits {
 		batches:   newBudget(life, batchBudget),
 		gets:      newBudget(life, readBudget),
 		queries:   newBudget(life, readBudget),
+		narrow:    newBudget(life, readBudget),
 		heavy:     newBudget(life, maxScans),
 		scans:     newBudget(life, maxScans),
 		idle:      make(chan *router.Wave, slots),
@@ -173,7 +175,7 @@ func giveBack(g grant, w *router.Wave) {
 
 // drain waits for the requests in flight, by taking everything. Scans are left to fail, because they may take long.
 func drain(l *limits) {
-	common := []chan struct{}{l.shared, l.batches.used, l.gets.used, l.queries.used, l.heavy.used}
+	common := []chan struct{}{l.shared, l.batches.used, l.gets.used, l.queries.used, l.narrow.used, l.heavy.used}
 	for _, slots := range append(common, l.reserved...) {
 		for range cap(slots) {
 			slots <- struct{}{}

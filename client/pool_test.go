@@ -148,9 +148,9 @@ func TestTheDeadlineBeginsAfterTheWaitForRoom(t *testing.T) {
 func TestAQueryWaitsOnlyForThoseOfItsOwnCost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLimits(t.Context(), defaultMaxInFlight, defaultShards)
-		for _, cost := range []router.Cost{router.CostScan, router.CostHeavy, router.CostList} {
+		for _, cost := range []router.Cost{router.CostScan, router.CostHeavy, router.CostList, router.CostNarrow} {
 			c, _ := queryClaim(l, &router.Job{Cost: cost}, &api.ListQuery{Limit: 20})
-			if held := takeAll(t, c); len(held) == 0 || (cost != router.CostList && len(held) != maxScans) {
+			if held := takeAll(t, c); len(held) == 0 || (cost >= router.CostHeavy && len(held) != maxScans) {
 				t.Errorf("beside all the dearer queries that fit, %d of the cost %d are in flight", len(held), cost)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/gateway/router"
 	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/admit"
@@ -225,7 +226,7 @@ func TestALookupDoesNotWaitForLists(t *testing.T) {
 	r.store.Put(wire.Record{ID: "ada", Email: "ada@example.org"})
 
 	service := *r.service
-	service.lists = make(chan struct{})
+	service.slots[router.CostPage] = make(chan struct{})
 	service.smallBuffers, service.longBuffers = nil, nil
 	r.occupy(admit.List, 0)
 	direct := gatewaytest.Client{T: t, Handler: Routes(&service)}
@@ -242,8 +243,8 @@ func TestALookupDoesNotWaitForLists(t *testing.T) {
 	service.smallBuffers, service.longBuffers = r.service.smallBuffers, r.service.longBuffers
 	taken := make(chan struct{}, 1)
 	go func() {
-		taken <- <-service.lists
-		service.lists <- struct{}{}
+		taken <- <-service.slots[router.CostPage]
+		service.slots[router.CostPage] <- struct{}{}
 	}()
 	direct.Must(200, "GET", "/api/user?email=e", "")
 	if len(taken) == 0 {

@@ -10,6 +10,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -180,14 +181,14 @@ func TestListsAreBounded(t *testing.T) {
 	t.Parallel()
 	withEnoughTime(t, func(deadline time.Duration) error {
 		r := newRig(t, deadline, ample)
-		for range cap(r.service.lists) {
-			r.service.lists <- struct{}{}
+		for range cap(r.service.slots[router.CostPage]) {
+			r.service.slots[router.CostPage] <- struct{}{}
 		}
 		if err := mentions(r.Must(503, "GET", "/api/user", ""), "lists"); err != nil {
 			return err
 		}
 
-		<-r.service.lists
+		<-r.service.slots[router.CostPage]
 		if got := r.Do("GET", "/api/user", ""); got.Status != 200 {
 			return fmt.Errorf("with a free slot: got %d %s", got.Status, got.Body)
 		}

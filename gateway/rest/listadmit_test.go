@@ -6,6 +6,7 @@ import (
 
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
@@ -34,26 +35,28 @@ func newCostlyRig(t *testing.T, wasted int, code wire.Code) *rig {
 
 func TestTheWorkOfAQueryDecidesItsSlot(t *testing.T) {
 	t.Parallel()
-	for wasted, want := range map[int]string{1: "lists", search.HeavyWork / 4: "heavy", search.HeavyWork + 1: "scans"} {
+	for wasted, want := range map[int]router.Cost{
+		1: router.CostNarrow, search.HeavyWork / 4: router.CostHeavy, search.HeavyWork + 1: router.CostScan,
+	} {
 		r := newCostlyRig(t, wasted, 0)
 
-		// Leave only the expected slots free, besides those of the lists, in which every query begins.
-		for name, slots := range map[string]chan struct{}{"heavy": r.service.heavy, "scans": r.service.scans} {
-			for name != want && len(slots) < cap(slots) {
+		// Leave only the expected slots free, and those in which the query begins.
+		for cost, slots := range r.service.slots {
+			for cost != want && cost != router.CostNarrow && len(slots) < cap(slots) {
 				slots <- struct{}{}
 			}
 		}
 		if got := r.Must(200, "GET", byIndex, "").Body; got != `{"count":1}`+"\n" {
-			t.Errorf("%s: got %s", want, got)
+			t.Errorf("after wasting %d: got %s", wasted, got)
 		}
 	}
 }
 
-func TestAHeavyQueryWaitsWithoutTheSlotOfAList(t *testing.T) {
+func TestAHeavyQueryWaitsWithoutTheSlotOfALogin(t *testing.T) {
 	t.Parallel()
 	r := newCostlyRig(t, search.HeavyWork/4, 0)
-	for range cap(r.service.heavy) {
-		r.service.heavy <- struct{}{}
+	for range cap(r.service.slots[router.CostHeavy]) {
+		r.service.slots[router.CostHeavy] <- struct{}{}
 	}
 
 	done := make(chan int)
@@ -65,16 +68,16 @@ func TestAHeavyQueryWaitsWithoutTheSlotOfAList(t *testing.T) {
 				hasAsked = hasAsked || m.Kind == wire.Search
 			}
 		}
-		return hasAsked && len(r.service.lists) == 0
+		return hasAsked && len(r.service.slots[router.CostNarrow]) == 0
 	}
 	if !fake.Eventually(isWaiting) {
-		t.Error("the query kept the slot of a list")
+		t.Error("the query kept its first slot")
 	}
 
 	select {
 	case status := <-done:
 		t.Fatalf("got %d without a slot", status)
-	case <-r.service.heavy:
+	case <-r.service.slots[router.CostHeavy]:
 	}
 	if status := <-done; status != 200 {
 		t.Errorf("got %d once a slot was free", status)

@@ -10,6 +10,7 @@ import (
 	"tandem/gateway/api"
 	"tandem/gateway/auth"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/gateway/router"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -54,8 +55,8 @@ func TestAUniqueFieldInAnORNeedsNoIndex(t *testing.T) {
 func TestAScanIsRefusedBeforeItIsAdmitted(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/4)
-	for range cap(r.service.scans) {
-		r.service.scans <- struct{}{}
+	for range cap(r.service.slots[router.CostScan]) {
+		r.service.slots[router.CostScan] <- struct{}{}
 	}
 
 	// The last one scans only after the nodes have reported that its index is missing.
