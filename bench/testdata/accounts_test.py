@@ -1,4 +1,5 @@
 """Tests the account service in examples/python. TestPythonAccounts provides a new cluster, and the variables TEST_*."""
+import itertools
 import json
 import os
 import shlex
@@ -214,6 +215,43 @@ class Flows(unittest.TestCase):
         self.assertIsNone(owner(session))
         self.assertIsNone(social.sign_in("github", id, email=email))
         self.assertEqual(owner(service.log_in(email, NEW)), id)
+
+    def test_tokens_end_with_the_credentials(self) -> None:
+        rehashed = accounts.hash_new_password(OLD)
+        changes: list[Callable[[Json], Json]] = [
+            lambda user: {"email": "new." + user["email"]},
+            lambda user: {"email": user["email"].upper()},
+            lambda user: {"attributes": {"password": rehashed}},
+            lambda user: {"attributes": {"password": None if "password" in user["attributes"] else rehashed}},
+        ]
+        for change, has_password in itertools.product(changes, [True, False]):
+            email = unique() + "@example.org"
+            if has_password:
+                service.sign_up(email, "Ada", OLD)
+            session = must(service.log_in(email, OLD) if has_password else social.sign_in("google", email, "", email))
+            id, token = must(owner(session)), reset_token(email)
+            organizations.set_role(service, id, "initech", "admin")
+            self.assertTrue(social.link(session, "github", id))
+
+            email = must(client.update(stored(id), change))["email"]
+            self.assertIsNone(owner(session))
+            self.assertFalse(social.link(session, "apple", id))
+            self.assertFalse(service.finish_reset(token, NEW))
+            self.assertEqual(owner(social.sign_in("github", id)), id)
+            self.assertTrue(service.finish_reset(reset_token(email), NEW), "the ended token must not delay a new one")
+
+    def test_a_new_email_overtakes_a_request(self) -> None:
+        id, email = new_account()
+
+        def move() -> None:
+            client.update(stored(id), lambda user: {"email": "new." + user["email"]})
+
+        with at_next_write(move):
+            self.assertIsNone(service.log_in(email, OLD))
+        with at_next_write(move):
+            address, token = must(service.begin_reset("new." + email))
+        self.assertEqual(address, "new.new." + email)
+        self.assertTrue(service.finish_reset(token, NEW))
 
     def test_reset_overtakes_a_login(self) -> None:
         id, email = new_account()

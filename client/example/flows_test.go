@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -33,6 +34,7 @@ func TestFlows(t *testing.T) {
 	}
 
 	t.Run("limits", testLimits)
+	t.Run("tokens end with the credentials", testChangedCredentials)
 	t.Run("a lost response", testLostResponse)
 	t.Run("a reset overtakes a login", testOvertakenLogin)
 	t.Run("races and a kill", testRaces)
@@ -87,14 +89,15 @@ func (f fixture) expectSession(what, token string, want error) {
 	})
 }
 
-func (f fixture) stored() (account, secrets) {
-	var user client.User
+func (f fixture) stored() (account, secrets) { return decode(f.user()) }
+
+func (f fixture) user() (user client.User) {
 	f.must(func() (err error) {
 		user, err = f.users.Get(f.t.Context(), f.id)
 		return err
 	})
 
-	return decode(user)
+	return user
 }
 
 func (f fixture) patch(attributes map[string]any) error {
@@ -176,6 +179,36 @@ func testLimits(t *testing.T) {
 	f.expect("the right password for a locked account", errLogin, logIn(oldPassword))
 }
 
+// testChangedCredentials changes accounts as an operator or an import would, without clearing their tokens.
+func testChangedCredentials(t *testing.T) {
+	setPassword := func(hash any) client.Patch { return client.Patch{AttributeMap: map[string]any{"password": hash}} }
+	for what, change := range map[string]func(email string) client.Patch{
+		"a new email":        func(email string) client.Patch { return client.Patch{Email: new("new." + email)} },
+		"an email's case":    func(email string) client.Patch { return client.Patch{Email: new(strings.ToLower(email))} },
+		"a new hash":         func(string) client.Patch { return setPassword(oldHash + "=") },
+		"a removed password": func(string) client.Patch { return setPassword(nil) },
+	} {
+		f, ctx := newFixture(t), t.Context()
+		update := func(patch client.Patch) {
+			f.must(func() error {
+				user, err := f.users.Update(ctx, f.id, patch)
+				f.email = cmp.Or(user.Email, f.email)
+				return err
+			})
+		}
+
+		reset := f.resetToken()
+		update(client.Patch{Name: new("Ada"), AttributeMap: map[string]any{"plan": "pro"}})
+		f.expectSession("a session after other changes", f.session, nil)
+
+		update(change(f.email))
+		f.expectSession("a session after "+what, f.session, errToken)
+		f.expect("a reset token after "+what, errToken, func() error { return f.finishReset(ctx, reset, "a new password") })
+		reset = f.resetToken() // the ended one must not delay it
+		f.must(func() error { return f.finishReset(ctx, reset, "a new password") })
+	}
+}
+
 // testLostResponse applies each write, but reports the 412 that its repetition would get without an idempotency key.
 func testLostResponse(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
@@ -225,7 +258,7 @@ func testOvertakenLogin(t *testing.T) {
 		if private.password == oldHash {
 			t.Fatal("the password was not reset")
 		}
-		return len(private.sessions) > 0
+		return strings.Contains(string(f.user().Attributes), `"sessions"`) // decode would hide one that has ended
 	}
 
 	if survives("") {

@@ -42,17 +42,17 @@ func (s service) logIn(ctx context.Context, email, password string) (string, err
 	// The failures are checked only now. Before the hashing, simultaneous guesses would all see the same count.
 	token := newToken(user.ID)
 	err = s.change(ctx, user.ID, func(_ account, private secrets) (client.Patch, error) {
-		wasReset := private.password != checked.password
+		isOutdated := private.credentials != checked.credentials // a reset or an operator came between
 		switch {
 		case s.admits(private, token): // our own write
 			return client.Patch{}, nil
-		case wasReset, private.blocked, private.failures >= maxFailures:
+		case isOutdated, private.blocked, private.failures >= maxFailures:
 			return client.Patch{}, errLogin
 		case !isRight: // a lost response makes it count again, which errs on the safe side
 			return client.Patch{AttributeMap: map[string]any{"failures": failureCount(private.failures + 1)}}, nil
 		}
 
-		sessions := append(private.sessions, grant{s.digest(token), time.Now().Add(sessionLife).Unix()})
+		sessions := append(private.sessions, s.newGrant(private, token, sessionLife))
 		sessions = sessions[max(0, len(sessions)-maxSessions):]
 		return client.Patch{AttributeMap: map[string]any{"sessions": sessions, "failures": failureCount(0)}}, nil
 	})

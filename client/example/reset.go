@@ -20,12 +20,12 @@ func (s service) beginReset(ctx context.Context, email string) (token, address s
 	}
 
 	token = newToken(user.ID)
-	reset := []grant{{s.digest(token), time.Now().Add(resetLife).Unix()}}
 	err = s.change(ctx, user.ID, func(a account, private secrets) (client.Patch, error) {
 		address = a.Email
 		if s.find(private.reset, token) >= 0 { // our own write
 			return client.Patch{}, nil
 		}
+		reset := []grant{s.newGrant(private, token, resetLife)}
 		return client.Patch{AttributeMap: map[string]any{"reset": reset}}, nil
 	})
 

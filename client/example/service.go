@@ -27,17 +27,24 @@ type account struct {
 	profile
 }
 
-// secrets are an account's private attributes, without what has expired.
+// secrets are an account's private attributes, without the tokens that have ended.
 type secrets struct {
 	password        string // a hash
+	credentials     string // a digest of the email and the password; a token ends when it changes, whoever changed them
 	sessions, reset []grant
 	failures        int
 	blocked         bool
 }
 
-// grant is the stored form of a token: its digest and its expiry in Unix seconds. Grants are kept in arrays, because a
-// patch replaces an array but merges an object, so that {} would end no session.
-type grant [2]any
+// grant is the stored form of a token: its digest, its expiry in Unix seconds, and the credentials under which it was
+// issued. Grants are kept in arrays, because a patch replaces an array but merges an object, so that {} would end no
+// session.
+type grant [3]any
+
+func (g grant) expiry() time.Time {
+	seconds, _ := g[1].(float64)
+	return time.Unix(int64(seconds), 0)
+}
 
 var errToken = errors.New("the token is invalid or has expired")
 
@@ -74,12 +81,10 @@ func decode(user client.User) (account, secrets) {
 	}
 
 	now := time.Now()
-	hasExpired := func(g grant) bool {
-		expiry, _ := g[1].(float64)
-		return int64(expiry) <= now.Unix()
-	}
-	private.sessions = slices.DeleteFunc(private.sessions, hasExpired)
-	private.reset = slices.DeleteFunc(private.reset, hasExpired)
+	private.credentials = sha256Text(user.Email + "\n" + private.password)[:12]
+	hasEnded := func(g grant) bool { return !now.Before(g.expiry()) || g[2] != private.credentials }
+	private.sessions = slices.DeleteFunc(private.sessions, hasEnded)
+	private.reset = slices.DeleteFunc(private.reset, hasEnded)
 	if now.Unix() < failures[1] {
 		private.failures = int(failures[0])
 	}
@@ -103,9 +108,15 @@ func ownerOf(token string) string {
 }
 
 // digest returns what is stored of a token, so that a leaked backup logs nobody in.
-func (s service) digest(token string) string {
-	sum := sha256.Sum256([]byte(s.era + ":" + token))
-	return base64.URLEncoding.EncodeToString(sum[:])[:22]
+func (s service) digest(token string) string { return sha256Text(s.era + ":" + token)[:22] }
+
+func sha256Text(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return base64.URLEncoding.EncodeToString(sum[:])
+}
+
+func (s service) newGrant(private secrets, token string, life time.Duration) grant {
+	return grant{s.digest(token), time.Now().Add(life).Unix(), private.credentials}
 }
 
 // find returns the position of a token among some grants, or -1.

@@ -35,8 +35,8 @@ from urllib.parse import urlencode
 
 from tandem import USERS, Json, Tandem, TandemError, quote
 
-# A session or reset token is stored as [digest, expiry], in an array. A patch replaces an array, whereas it merges
-# objects: {"sessions": {}} would end nothing.
+# A session or reset token is stored as [digest, expiry, credentials], in an array. A patch replaces an array, whereas
+# it merges objects: {"sessions": {}} would end nothing.
 Entry = list[str | int]
 
 PRIVATE = {"password", "sessions", "reset", "failures", "login_blocked"}
@@ -75,16 +75,16 @@ class Accounts:
     def log_in(self, email: str, password: str) -> str | None:
         """Returns a session token. A wrong password, an unknown email and a locked account look the same."""
         found = self.find(email)
-        checked = found["attributes"].get("password") if found else None
-        is_right = verify_password(password, checked)  # slow, so it runs once, outside decide
+        stored = found["attributes"].get("password") if found else None
+        is_right = verify_password(password, stored)  # slow, so it runs once, outside decide
         if not found:
             return None
-        token = new_token(found)
+        token, checked = new_token(found), credentials(found)
 
         def decide(user: Json) -> Json | None:
             if self.holds(user, "sessions", token):  # an earlier attempt succeeded
                 return None
-            if user["attributes"].get("password") != checked:  # a reset came between
+            if credentials(user) != checked:  # a reset or an operator came between
                 return None
             failures = count_failures(user)  # only now, or simultaneous guesses would all see the same count
             if failures >= MAX_FAILURES or is_blocked(user):
@@ -105,7 +105,7 @@ class Accounts:
         def decide(user: Json) -> Json | None:
             if not self.holds(user, "sessions", token):
                 return None
-            others = [entry for entry in unexpired(user, "sessions") if entry[0] != self.digest(token)]
+            others = [entry for entry in valid_entries(user, "sessions") if entry[0] != self.digest(token)]
             return {"attributes": {"sessions": [] if everywhere else others}}
 
         return self.update(self.owner(token, "sessions"), decide) is not None
@@ -123,8 +123,7 @@ class Accounts:
         if not (found := self.find(email)):
             return None
         token = new_token(found)
-        reset = [[self.digest(token), int(time.time()) + RESET_SECONDS]]
-        user = self.update(found, lambda _: {"attributes": {"reset": reset}})
+        user = self.update(found, lambda user: {"attributes": {"reset": [self.entry(user, token, RESET_SECONDS)]}})
         return (user["email"], token) if user else None
 
     def finish_reset(self, token: str, password: str) -> bool:
@@ -179,24 +178,35 @@ class Accounts:
         return user if user and is_valid(user) else None
 
     def sessions_with(self, user: Json, token: str) -> list[Entry]:
-        entry: Entry = [self.digest(token), int(time.time()) + SESSION_SECONDS]
-        return (unexpired(user, "sessions") + [entry])[-MAX_SESSIONS:]
+        return (valid_entries(user, "sessions") + [self.entry(user, token, SESSION_SECONDS)])[-MAX_SESSIONS:]
+
+    def entry(self, user: Json, token: str, seconds: int) -> Entry:
+        return [self.digest(token), int(time.time()) + seconds, credentials(user)]
 
     def holds(self, user: Json | None, kind: str, token: str) -> bool:
-        return user is not None and self.digest(token) in [entry[0] for entry in unexpired(user, kind)]
+        return user is not None and self.digest(token) in [entry[0] for entry in valid_entries(user, kind)]
 
     def digest(self, token: str) -> str:
         """Only this is stored, so that a leaked backup logs nobody in."""
-        hashed = hashlib.sha256(f"{self.era}:{token}".encode(errors="surrogatepass")).digest()
-        return base64.urlsafe_b64encode(hashed).decode()[:22]
+        return sha256(f"{self.era}:{token}")[:22]
 
 
 def new_token(user: Json) -> str:
     return f"{user['id']}:{secrets.token_urlsafe()}"  # with the id, a token needs no index
 
 
-def unexpired(user: Json, kind: str) -> list[Entry]:
-    return [entry for entry in user["attributes"].get(kind) or [] if entry[1] > time.time()]
+def credentials(user: Json) -> str:
+    """A token ends when this changes, whoever has changed the email or the password."""
+    return sha256(f"{user['email']}\n{user['attributes'].get('password') or ''}")[:12]
+
+
+def valid_entries(user: Json, kind: str) -> list[Entry]:
+    entries, current = user["attributes"].get(kind) or [], credentials(user)
+    return [entry for entry in entries if entry[1] > time.time() and entry[2:] == [current]]
+
+
+def sha256(text: str) -> str:
+    return base64.urlsafe_b64encode(hashlib.sha256(text.encode(errors="surrogatepass")).digest()).decode()
 
 
 def no_failures() -> list[int]:
