@@ -216,6 +216,16 @@ class Flows(unittest.TestCase):
         self.assertIsNone(social.sign_in("github", id, email=email))
         self.assertEqual(owner(service.log_in(email, NEW)), id)
 
+    def test_a_stranger_asks_for_resets(self) -> None:
+        _, email = new_account()
+        tokens = []
+        for pauses in range(accounts.RESET_SECONDS // accounts.RESET_PAUSE):
+            with mock.patch("time.time", return_value=2e9 + pauses * accounts.RESET_PAUSE):
+                tokens.append(reset_token(email))
+                self.assertIsNone(service.begin_reset(email))
+        with mock.patch("time.time", return_value=2e9 + accounts.RESET_SECONDS - 1):
+            self.assertEqual([service.finish_reset(token, NEW) for token in tokens], [True] + [False] * 11)
+
     def test_tokens_end_with_the_credentials(self) -> None:
         rehashed = accounts.hash_new_password(OLD)
         changes: list[Callable[[Json], Json]] = [
@@ -282,7 +292,9 @@ class Flows(unittest.TestCase):
         self.assertRaises(ValueError, service.rename, sessions[0], "Ada", "x" * accounts.MAX_PROFILE)
         self.assertRaises(ValueError, service.sign_up, "big@example.org", "x" * accounts.MAX_PROFILE, OLD)
         self.assertTrue(service.rename(sessions[0], "Ada", "x" * (accounts.MAX_PROFILE - 200)))
-        reset_token(email)
+        for pauses in range(accounts.RESET_SECONDS // accounts.RESET_PAUSE):
+            with later(pauses * accounts.RESET_PAUSE):
+                reset_token(email)
 
         overwrite(id, filler="")  # another writer fills the account to its last byte
         user = stored(id)
@@ -309,7 +321,8 @@ class Flows(unittest.TestCase):
         with at_next_write(lose_response=True):
             self.assertEqual(owner(service.log_in(email, OLD)), id)
         self.assertEqual(len(stored(id)["attributes"]["sessions"]), 1)
-        token = reset_token(email)
+        with at_next_write(lose_response=True):
+            token = reset_token(email)
         with at_next_write(lose_response=True):
             self.assertTrue(service.finish_reset(token, NEW))
 

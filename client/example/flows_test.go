@@ -35,6 +35,7 @@ func TestFlows(t *testing.T) {
 
 	t.Run("limits", testLimits)
 	t.Run("tokens end with the credentials", testChangedCredentials)
+	t.Run("a stranger asks for resets", testFurtherResets)
 	t.Run("a lost response", testLostResponse)
 	t.Run("a reset overtakes a login", testOvertakenLogin)
 	t.Run("races and a kill", testRaces)
@@ -106,8 +107,12 @@ func (f fixture) patch(attributes map[string]any) error {
 }
 
 func (f fixture) resetToken() (token string) {
+	_, before := f.stored()
 	f.must(func() (err error) {
 		token, _, err = f.beginReset(f.t.Context(), f.email)
+		if errors.Is(err, client.ErrUnavailable) { // a token may have been stored, which would delay the next attempt
+			f.must(func() error { return f.patch(map[string]any{"reset": before.reset}) })
+		}
 		return err
 	})
 
@@ -209,6 +214,23 @@ func testChangedCredentials(t *testing.T) {
 	}
 }
 
+func testFurtherResets(t *testing.T) {
+	f, ctx := newFixture(t), t.Context()
+	first := f.resetToken()
+	f.expect("a second request", errTooSoon, func() error {
+		_, _, err := f.beginReset(ctx, f.email)
+		return err
+	})
+
+	_, private := f.stored()
+	private.reset[0][1] = private.reset[0].expiry().Add(-resetPause).Unix()
+	f.must(func() error { return f.patch(map[string]any{"reset": private.reset}) })
+	second := f.resetToken()
+
+	f.must(func() error { return f.finishReset(ctx, first, "a new password") })
+	f.expect("another token after a reset", errToken, func() error { return f.finishReset(ctx, second, oldPassword) })
+}
+
 // testLostResponse applies each write, but reports the 412 that its repetition would get without an idempotency key.
 func testLostResponse(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
@@ -227,6 +249,7 @@ func testLostResponse(t *testing.T) {
 	f.must(func() error { return s.updateProfile(ctx, token, profile{}, profile{City: "Oslo"}) })
 	f.must(func() error { return s.logOut(ctx, token) })
 	f.must(func() (err error) {
+		f.must(func() error { return f.patch(map[string]any{"reset": nil}) }) // that of an earlier attempt
 		if reset, _, err = s.beginReset(ctx, f.email); err != nil {
 			return err
 		}

@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -9,10 +11,15 @@ import (
 	"tandem/client"
 )
 
-const resetLife = time.Hour
+const (
+	resetLife  = time.Hour
+	resetPause = 5 * time.Minute // between two tokens, so an account has at most 12
+)
+
+var errTooSoon = errors.New("the account has just got a reset token")
 
 // beginReset returns a token, and the stored address. Mail it there, not to the address that was typed. An unknown
-// email gives client.ErrNotFound, which a public form must not reveal.
+// email gives client.ErrNotFound, and a request within resetPause errTooSoon. A public form must reveal neither.
 func (s service) beginReset(ctx context.Context, email string) (token, address string, err error) {
 	user, err := s.users.GetByEmail(ctx, strings.TrimSpace(email))
 	if err != nil {
@@ -25,11 +32,20 @@ func (s service) beginReset(ctx context.Context, email string) (token, address s
 		if s.find(private.reset, token) >= 0 { // our own write
 			return client.Patch{}, nil
 		}
-		reset := []grant{s.newGrant(private, token, resetLife)}
+		isRecent := func(g grant) bool { return time.Since(g.expiry().Add(-resetLife)).Abs() < resetPause }
+		if slices.ContainsFunc(private.reset, isRecent) {
+			return client.Patch{}, errTooSoon
+		}
+
+		// The earlier tokens stay, or a stranger could cancel each by asking for another.
+		reset := append(private.reset, s.newGrant(private, token, resetLife))
 		return client.Patch{AttributeMap: map[string]any{"reset": reset}}, nil
 	})
+	if err != nil {
+		return "", "", err
+	}
 
-	return token, address, err
+	return token, address, nil
 }
 
 // finishReset sets the password, uses the token up and ends all sessions, in one write. A login that has verified the

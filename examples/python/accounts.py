@@ -47,6 +47,7 @@ MAX_FAILURES = 5  # one digit; see no_failures
 MAX_PROFILE = 14 * 1024  # bytes; logins and resets need the rest of a user's 16 KiB
 SESSION_SECONDS = 14 * 86400
 RESET_SECONDS = 3600
+RESET_PAUSE = 300  # seconds between two reset tokens, so an account has at most 12
 LOCK_SECONDS = 900
 
 
@@ -119,12 +120,22 @@ class Accounts:
         return user is not None and user["name"] == name
 
     def begin_reset(self, email: str) -> tuple[str, str] | None:
-        """Returns the stored address, and a token to mail there, not to the address that was typed."""
+        """Returns the stored address, and a token to mail there, not to the address that was typed.
+
+        Returns None for an unknown email, and if the account has just got a token. A public form must reveal neither.
+        """
         if not (found := self.find(email)):
             return None
         token = new_token(found)
-        user = self.update(found, lambda user: {"attributes": {"reset": [self.entry(user, token, RESET_SECONDS)]}})
-        return (user["email"], token) if user else None
+
+        def decide(user: Json) -> Json | None:
+            earlier = valid_entries(user, "reset")  # they stay, or a stranger could cancel each by asking for another
+            entry = self.entry(user, token, RESET_SECONDS)
+            is_too_soon = any(abs(int(entry[1]) - int(other[1])) < RESET_PAUSE for other in earlier)
+            return None if is_too_soon else {"attributes": {"reset": earlier + [entry]}}
+
+        user = self.update(found, decide)
+        return (user["email"], token) if user and self.holds(user, "reset", token) else None
 
     def finish_reset(self, token: str, password: str) -> bool:
         """In one write, sets the password, uses the token up, and ends every other way into the account."""
@@ -332,7 +343,7 @@ def run(arguments: list[str]) -> str:
         case ["log-out", token]:
             return "logged out" if accounts().log_out(token) else sys.exit("the session is not valid")
         case ["begin-reset", email]:
-            return (accounts().begin_reset(email) or sys.exit("no account has that email"))[1]
+            return (accounts().begin_reset(email) or sys.exit("no such account, or it has just got a token"))[1]
         case ["finish-reset", token]:
             if not accounts().finish_reset(token, read_password()):
                 sys.exit("the reset token is not valid")
