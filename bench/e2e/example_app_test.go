@@ -36,6 +36,13 @@ func TestExampleApplication(t *testing.T) {
 		t.Errorf("without the constraint: got error %v, want a failure that names %q:\n%s", err, setup, out)
 	}
 
+	c.mustTandem("index", "create", "email", "--unique", "--ignore-case")
+	const remedy = "tandem index create email --unique --force"
+	if out, err := run(example); err == nil || !strings.Contains(out, remedy) {
+		t.Errorf("with --ignore-case: got error %v, want a failure that names %q:\n%s", err, remedy, out)
+	}
+	c.mustTandem(strings.Fields(remedy)[1:]...)
+
 	withoutPrivate := strings.Replace(page[1], "private add", "private remove", 1)
 	if out, err := run(withoutPrivate); err == nil || !strings.Contains(out, "tandem private add password") {
 		t.Errorf("with public hashes: got error %v:\n%s", err, out)

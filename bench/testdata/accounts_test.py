@@ -65,6 +65,10 @@ def set_up() -> tuple[Accounts, providers.Providers]:
     client.delete("twin-2")
     program("setup")
 
+    command("index", "create", "email", "--unique", "--ignore-case")
+    expect.assertRaises(NotSetUp, Accounts, client, "1")
+    program("setup")
+
     command("private", "remove", "sessions")
     expect.assertRaises(NotSetUp, Accounts, client, "1")
     program("setup")
@@ -157,7 +161,7 @@ class Flows(unittest.TestCase):
     def test_login(self) -> None:
         odd = 'zoë"*"\\+&😀@example.org'
         id = must(service.sign_up(odd, "Zoë", OLD))
-        self.assertEqual(owner(service.log_in(f" {odd.upper()} ", OLD)), id)
+        self.assertEqual(owner(service.log_in(f" {odd.replace('zo', 'ZO')} ", OLD)), id)
         self.assertIsNone(service.log_in(odd, "\ud800"))
         for typed in ['@" OR id="' + id, "*@example.org", "", "\0@", "\ud800@", '"' * 253 + "@", "@" * 5000]:
             self.assertIsNone(service.log_in(typed, OLD))
@@ -225,6 +229,12 @@ class Flows(unittest.TestCase):
                 self.assertIsNone(service.begin_reset(email))
         with mock.patch("time.time", return_value=2e9 + accounts.RESET_SECONDS - 1):
             self.assertEqual([service.finish_reset(token, NEW) for token in tokens], [True] + [False] * 11)
+
+    def test_a_look_alike_takes_no_address(self) -> None:
+        must(service.sign_up("\u017fam@example.org", "Stranger", OLD))
+        self.assertIsNone(service.begin_reset("sam@example.org"))
+        must(service.sign_up("sam@example.org", "Sam", OLD))
+        self.assertEqual(must(service.begin_reset("SAM@example.org"))[0], "sam@example.org")
 
     def test_tokens_end_with_the_credentials(self) -> None:
         rehashed = accounts.hash_new_password(OLD)

@@ -13,9 +13,13 @@ import (
 // and binds every application.
 
 const missingConstraint = `this cluster accepts duplicate emails. Make them unique, then run the example again:
-  bin/tandem index create email --unique --ignore-case --gateway %s
+  bin/tandem index create email --unique --gateway %s
 or, with docker compose:
-  docker compose exec gateway tandem index create email --unique --ignore-case`
+  docker compose exec gateway tandem index create email --unique`
+
+const lookAlikeEmails = `this cluster's constraint on email has --ignore-case. Whoever signs up as ſam@ (U+017F) would
+take sam@, and get the reset links that Sam asks for. Remove the option; the case of A to Z stays ignored:
+  tandem index create email --unique --force --gateway %s`
 
 // requireUniqueEmails fails unless the cluster has the constraint that signUp relies on.
 func requireUniqueEmails(ctx context.Context, c *client.Client, gateway string) error {
@@ -26,7 +30,10 @@ func requireUniqueEmails(ctx context.Context, c *client.Client, gateway string) 
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(fields, "email") && !slices.Contains(fields, "email+ignore-case") {
+	if slices.Contains(fields, "email+ignore-case") {
+		return fmt.Errorf(lookAlikeEmails, gateway)
+	}
+	if !slices.Contains(fields, "email") {
 		return fmt.Errorf(missingConstraint, gateway)
 	}
 

@@ -52,7 +52,7 @@ LOCK_SECONDS = 900
 
 
 class NotSetUp(Exception):
-    """The cluster would expose secrets, or accept two accounts with one email."""
+    """The cluster would expose secrets, accept two accounts with one email, or confuse look-alike emails."""
 
 
 class Accounts:
@@ -62,7 +62,7 @@ class Accounts:
         """The client must have private=True. Tokens of another era are invalid."""
         if not tandem.private:
             raise ValueError("accounts need a client with private=True")
-        if not is_set_up(tandem, PRIVATE, 'email="a"'):
+        if not is_set_up(tandem, PRIVATE, 'email="a"') or confuses_look_alikes(tandem):
             raise NotSetUp("the cluster is not set up for accounts; run: python3 accounts.py setup")
         self.tandem, self.era = tandem, era
         self.hidden = private_keys(tandem)  # an import may have added more than ours
@@ -307,16 +307,22 @@ def is_set_up(tandem: Tandem, private: set[str], lookup: str) -> bool:
     return bool(response.headers["Tandem-Source"] == "unique")
 
 
+def confuses_look_alikes(tandem: Tandem) -> bool:
+    """With this option, whoever signs up as ſam@ (U+017F) takes sam@, and gets the reset links that Sam asks for."""
+    return "email+ignore-case" in tandem.request("GET", USERS + "/count").headers["Tandem-Unique"].split(",")
+
+
 def set_up(tandem: Tandem) -> None:
     for key in sorted(PRIVATE):
         tandem.request("PUT", "/admin/private/" + key)
-    revision = tandem.request("PUT", "/admin/unique/email+ignore-case").json()["revision"]
-    while not is_set_up(tandem, PRIVATE, 'email="a"'):  # the nodes are checking the existing users
-        time.sleep(0.5)
+    force = "?force=true" if confuses_look_alikes(tandem) else ""  # removes the option
+    revision = tandem.request("PUT", "/admin/unique/email" + force).json()["revision"]
+    while not is_set_up(tandem, PRIVATE, 'email="a"') or confuses_look_alikes(tandem):
+        time.sleep(0.5)  # the nodes are checking the existing users
         report = tandem.request("GET", "/admin/indexes").json()
         states = {constraint["field"]: constraint["state"] for constraint in report["unique"]}
-        if report["uniqueRevision"] >= revision and states.get("email+ignore-case") == "conflicts":
-            raise NotSetUp("some users share an email; to list them: tandem index create email --unique --ignore-case")
+        if report["uniqueRevision"] >= revision and states.get("email") == "conflicts":
+            raise NotSetUp("some users share an email; to list them: tandem index create email --unique")
     tandem.request("DELETE", "/admin/indexes/email")  # the constraint serves its queries now
 
 
