@@ -54,7 +54,11 @@ func (s service) signUp(ctx context.Context, name, email, password string, p pro
 		return errLongText
 	}
 
-	attributes, err := json.Marshal(initialAttributes{p, hashPassword(password), failureCount(0)})
+	hash, err := hashPassword(ctx, password)
+	if err != nil {
+		return err
+	}
+	attributes, err := json.Marshal(initialAttributes{p, hash, failureCount(0)})
 	if err != nil {
 		return err
 	}

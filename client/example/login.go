@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -31,10 +32,10 @@ func (s service) logIn(ctx context.Context, email, password string) (string, err
 	}
 	_, checked := decode(user)
 	if checked.password == "" {
-		hashPassword(password) // a quick refusal would show which emails have an account
-		return "", errLogin
+		_, err := hashPassword(ctx, password) // a quick refusal would show which emails have an account
+		return "", cmp.Or(err, errLogin)
 	}
-	isRight, err := verifyPassword(checked.password, password) // slow, so it runs only once
+	isRight, err := verifyPassword(ctx, checked.password, password) // slow, so it runs only once
 	if err != nil {
 		return "", err
 	}

@@ -97,7 +97,7 @@ func tryPassword(ctx context.Context, c *client.Client, email string) error {
 	if private.password == "" || private.blocked {
 		return errLogin
 	}
-	if isRight, err := verifyPassword(private.password, input.Text()); !isRight {
+	if isRight, err := verifyPassword(ctx, private.password, input.Text()); !isRight {
 		return cmp.Or(err, errLogin)
 	}
 	fmt.Printf("Logged in: %q\n", user.Name)

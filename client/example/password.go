@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"crypto/pbkdf2"
 	"crypto/rand"
 	"crypto/sha1"
@@ -14,11 +15,13 @@ import (
 	"fmt"
 	"hash"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 
 	"golang.org/x/crypto/argon2"
 	"golang.org/x/crypto/bcrypt"
+	"golang.org/x/sync/semaphore"
 )
 
 // The cost of a new hash, as OWASP recommends it for Argon2id.
@@ -37,18 +40,31 @@ var (
 
 var errUnknownHash = errors.New("the password's hash is not valid bcrypt, PBKDF2 or Argon2id, so it must be reset")
 
+// hashSlots admits one hash for each of the process's CPUs. More would be no faster, and each takes memoryKiB.
+var hashSlots = semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0)))
+
 // hashPassword returns an Argon2id hash in the PHC string format.
-func hashPassword(password string) string {
+func hashPassword(ctx context.Context, password string) (string, error) {
+	if err := hashSlots.Acquire(ctx, 1); err != nil {
+		return "", err
+	}
+	defer hashSlots.Release(1)
+
 	salt := []byte(rand.Text())
 	key := argon2.IDKey([]byte(password), salt, passes, memoryKiB, 1, 32)
 	encode := base64.RawStdEncoding.EncodeToString
 
-	return fmt.Sprintf("$argon2id$v=19$m=%d,t=%d,p=1$%s$%s", memoryKiB, passes, encode(salt), encode(key))
+	return fmt.Sprintf("$argon2id$v=19$m=%d,t=%d,p=1$%s$%s", memoryKiB, passes, encode(salt), encode(key)), nil
 }
 
 // verifyPassword checks a password against a hash from hashPassword or from "tandem import --from". Those of Django
 // start with a name instead of a dollar sign.
-func verifyPassword(stored, password string) (bool, error) {
+func verifyPassword(ctx context.Context, stored, password string) (bool, error) {
+	if err := hashSlots.Acquire(ctx, 1); err != nil {
+		return false, err
+	}
+	defer hashSlots.Release(1)
+
 	decode := base64.RawStdEncoding.DecodeString
 
 	if m := argon2Hash.FindStringSubmatch(stored); m != nil {

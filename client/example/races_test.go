@@ -135,7 +135,7 @@ func resetsAndLogins(f fixture) (callers []caller, check func([]error)) {
 			f.t.Errorf("the old password or its sessions have survived a reset: %+v", private)
 		}
 		if i := winner(f.t, errs[:len(passwords)], errToken); i >= 0 {
-			if isRight, _ := verifyPassword(private.password, passwords[i]); !isRight {
+			if isRight, _ := verifyPassword(f.t.Context(), private.password, passwords[i]); !isRight {
 				f.t.Error("the password is not that of the successful reset")
 			}
 		}

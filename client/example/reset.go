@@ -63,7 +63,10 @@ func (s service) finishReset(ctx context.Context, token, password string) error 
 		case s.find(private.reset, token) < 0:
 			return client.Patch{}, errToken
 		case hash == "":
-			hash = hashPassword(password)
+			var err error
+			if hash, err = hashPassword(ctx, password); err != nil {
+				return client.Patch{}, err
+			}
 		}
 
 		return client.Patch{AttributeMap: map[string]any{
