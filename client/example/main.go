@@ -27,13 +27,13 @@ func main() {
 	log.SetFlags(0)
 	admin := flag.String("admin", "", "only serve the administration page, on this `PORT` of 127.0.0.1")
 	gateway := flag.String("gateway", cmp.Or(os.Getenv("TANDEM_GATEWAY"), "http://127.0.0.1:8080"),
-		"the gateway's `URL` (or TANDEM_GATEWAY); a token is taken from TANDEM_TOKEN")
+		"the gateways' `URLs`, with commas (or TANDEM_GATEWAY); see also TANDEM_TOKEN, TANDEM_TOKEN_FILE and TANDEM_CA")
 	login := flag.String("login", "", "only check the password of the account with this `EMAIL`; it is read from stdin")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		log.Fatalf("unexpected argument %q; give the gateway's URL with --gateway", flag.Arg(0))
 	}
-	if !strings.Contains(*gateway, "://") {
+	if !strings.Contains(*gateway, "://") && os.Getenv("TANDEM_CA") == "" { // whoever names a CA expects TLS
 		*gateway = "http://" + *gateway
 	}
 
@@ -47,7 +47,8 @@ func run(gateway, login, admin string) error {
 	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 	defer stop()
 
-	c, err := client.Connect(ctx, gateway, client.Options{Token: os.Getenv("TANDEM_TOKEN"), Logger: slog.Default()})
+	c, err := client.Connect(ctx, gateway, client.Options{Token: os.Getenv("TANDEM_TOKEN"),
+		TokenFile: os.Getenv("TANDEM_TOKEN_FILE"), CAFile: os.Getenv("TANDEM_CA"), Logger: slog.Default()})
 	if err != nil {
 		return err
 	}
