@@ -2,6 +2,9 @@
 declare module 'node:crypto' {
   export function randomUUID(): string;
 }
+declare module 'node:fs' {
+  export function readFileSync(path: string, encoding: 'utf8'): string;
+}
 declare module 'node:process' {
   export const env: Record<string, string | undefined>;
 }

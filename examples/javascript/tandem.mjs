@@ -1,27 +1,35 @@
 // A client for Tandem's REST API, for Node.js 18 or later. Copy this file into your program.
 //
 // Share one Tandem among all requests. It keeps its connections, and retries each write so that it executes at most
-// once. For HTTPS with your own CA, set NODE_EXTRA_CA_CERTS.
+// once. It reads TANDEM_GATEWAY, and TANDEM_TOKEN or else TANDEM_TOKEN_FILE. For HTTPS with your own CA, set
+// NODE_EXTRA_CA_CERTS.
 import {randomUUID} from 'node:crypto';
+import {readFileSync} from 'node:fs';
 import {env} from 'node:process';
 
 /**
  * @typedef {Record<string, any>} Json
  * @typedef {{status: number, headers: Headers, body: string}} Reply
- * @typedef {{key: string, stamp: string, deadline: number, mayHaveRun: boolean}} Call What all attempts share.
+ * @typedef {{key: string, stamp: string, deadline: number, gateway: number, failovers: number, mayHaveRun: boolean}}
+ *   Call What all attempts share.
  */
 
 const USERS = '/api/user';
 const STAMP_REUSE_MS = 2000; // a stamp lasts 8 s, which leaves 6 for retries
 const ATTEMPT_TIMEOUT_MS = 10000; // the gateway responds within 9 s
+const SCAN_TIMEOUT_MS = 32000; // but a list or a count may scan for 30 s
 
 /** Branch on `code`. After "uncertain", the write may have been executed, so read the user to find out. */
 export class TandemError extends Error {
-  /** @param {number} status @param {string} code @param {string} detail */
-  constructor(status, code, detail) {
-    super(`${code}: ${detail}`);
+  /**
+   * @param {number} status @param {string} code @param {string} detail
+   * @param {{field: string, detail: string}[]} errors The invalid fields or parameters.
+   */
+  constructor(status, code, detail, errors = []) {
+    super(`${code}: ${detail}` + errors.map(error => `; ${error.field}: ${error.detail}`).join(''));
     this.status = status;
     this.code = code;
+    this.errors = errors;
   }
 }
 
@@ -44,14 +52,18 @@ export function isId(text) {
 
 export class Tandem {
   /**
-   * With `withPrivate`, users include their private attributes. Retries end after `retryForMs`.
+   * `url` may list several gateways, with commas. With `withPrivate`, users include their private attributes.
+   * A call tries each gateway once, and then retries for `retryForMs`.
    * @param {{url?: string, token?: string, withPrivate?: boolean, retryForMs?: number}} options
    */
   constructor({url = env.TANDEM_GATEWAY, token = env.TANDEM_TOKEN, withPrivate = false, retryForMs = 15000} = {}) {
-    this._url = (url || 'http://127.0.0.1:8080').replace(/\/$/, '');
-    if (!/^https?:\/\//.test(this._url)) throw new TypeError("the gateway's URL must begin with http:// or https://");
-    /** @type {Record<string, string>} */
-    this._authorization = token ? {Authorization: 'Bearer ' + token} : {};
+    this._urls = (url || 'http://127.0.0.1:8080').split(/[\s,]+/).filter(Boolean).map(one => one.replace(/\/+$/, ''));
+    if (this._urls.length === 0 || !this._urls.every(one => /^https?:\/\//i.test(one))) {
+      throw new TypeError("each gateway's URL must begin with http:// or https://");
+    }
+    this._gateway = 0; // where the next call begins
+    this._token = token?.trim();
+    this._tokenFile = this._token ? undefined : env.TANDEM_TOKEN_FILE;
     this._include = withPrivate ? 'meta,private' : 'meta';
     this._retryForMs = retryForMs;
     this._stamp = {value: 'new', until: 0}; // the latest one, and until when to use it
@@ -141,6 +153,9 @@ export class Tandem {
       const ids = pending.map(write => write.user.id);
       const body = pending.map(write => JSON.stringify(write)).join('\n');
       try {
+        if (results.size > 0 && performance.now() > call.deadline) {
+          throw new TandemError(503, 'uncertain', 'the write has failed until the end of its retries');
+        }
         const reply = await this._retry(call, 'POST', USERS + '/batch', body, {'Content-Type': 'application/x-ndjson'});
         const lines = reply.body.split('\n');
         ids.forEach((id, i) => results.set(id, JSON.parse(lines[i])));
@@ -151,7 +166,7 @@ export class Tandem {
       }
       pending = pending.filter(write => results.get(write.user.id).status === 503);
       if (pending.length > 0) {
-        call.mayHaveRun = true; // so the stamp stays, and its expiry ends this loop
+        call.mayHaveRun = true; // so the stamp stays
         await sleep(1000);
       }
     }
@@ -171,7 +186,10 @@ export class Tandem {
   _begin() {
     const now = performance.now();
     const stamp = now < this._stamp.until ? this._stamp.value : 'new';
-    return {key: randomUUID(), stamp, deadline: now + this._retryForMs, mayHaveRun: false};
+    // The file may have been rotated, and is empty while it is being written.
+    if (this._tokenFile) this._token = readFileSync(this._tokenFile, 'utf8').trim() || this._token;
+    const deadline = now + this._retryForMs;
+    return {key: randomUUID(), stamp, deadline, gateway: this._gateway, failovers: 0, mayHaveRun: false};
   }
 
   /**
@@ -180,18 +198,30 @@ export class Tandem {
    */
   async _retry(call, method, path, body, headers) {
     const isWrite = method !== 'GET' && method !== 'HEAD';
-    headers = {...headers, ...this._authorization, ...(isWrite && {'Idempotency-Key': call.key})};
+    // Without no-cache, an aggregator could serve a read, and miss the latest writes.
+    headers = {...headers, ...(isWrite ? {'Idempotency-Key': call.key} : {'Cache-Control': 'no-cache'})};
+    if (this._token) headers.Authorization = 'Bearer ' + this._token;
     for (;;) {
       // Reads send a stamp too, because their responses then bring a fresh one for the next write.
-      const reply = await this._send(path, {method, body, headers: {...headers, 'Tandem-Stamp': call.stamp}});
+      const options = {method, body, headers: {...headers, 'Tandem-Stamp': call.stamp}};
+      const reply = await this._send(this._urls[call.gateway], path, options);
       if (reply.status < 300) return reply;
       const error = errorOf(reply);
       if (![428, 429, 502, 503, 504].includes(error.status)) throw error;
 
       const wasRefused = [428, 429].includes(error.status) || ['unavailable', 'overloaded'].includes(error.code);
       if (isWrite && call.stamp !== 'new' && !wasRefused) call.mayHaveRun = true;
+      if (error.status >= 500) {
+        this._gateway = call.gateway = (call.gateway + 1) % this._urls.length;
+        if (++call.failovers < this._urls.length) { // a silent gateway must not use up the next one's time
+          call.deadline = performance.now() + this._retryForMs;
+          continue;
+        }
+      }
+
+      const pause = Math.max(100, 1000 * Number(reply.headers.get('Retry-After')) || 0);
       const isStale = error.status === 428;
-      const isLate = performance.now() > call.deadline;
+      const isLate = performance.now() + pause > call.deadline;
       if (call.mayHaveRun && (isStale || isLate)) { // with a new stamp, the write could execute twice
         throw new TandemError(503, 'uncertain', `the write may have been executed; last error: ${error.message}`);
       }
@@ -199,20 +229,21 @@ export class Tandem {
 
       const fresh = reply.headers.get('Tandem-Stamp');
       if (isStale && fresh) call.stamp = fresh;
-      else await sleep(1000 * Number(reply.headers.get('Retry-After')) || 100);
+      else await sleep(pause);
     }
   }
 
   /**
    * Makes one attempt. A failure of the network becomes a 502, as if a proxy had reported it.
-   * @param {string} path @param {RequestInit} options
+   * @param {string} url @param {string} path @param {RequestInit} options
    * @returns {Promise<Reply>}
    */
-  async _send(path, options) {
+  async _send(url, path, options) {
     const sent = performance.now();
     const timeout = new AbortController();
-    const request = new Request(this._url + path, {...options, redirect: 'manual'});
-    const timer = setTimeout(() => timeout.abort(), ATTEMPT_TIMEOUT_MS);
+    const request = new Request(url + path, {...options, redirect: 'manual'});
+    const mayScan = options.method === 'GET' && [USERS, USERS + '/count'].includes(path.split('?')[0]);
+    const timer = setTimeout(() => timeout.abort(), mayScan ? SCAN_TIMEOUT_MS : ATTEMPT_TIMEOUT_MS);
     try {
       const response = await fetch(request, {signal: timeout.signal}); // fetch keeps its connections
       const stamp = response.headers.get('Tandem-Stamp');
@@ -220,7 +251,7 @@ export class Tandem {
       return {status: response.status, headers: response.headers, body: await response.text()};
     } catch (/** @type {any} */ error) {
       const code = error.cause?.code === 'ECONNREFUSED' ? 'unavailable' : 'no_response';
-      const problem = {code, detail: `${this._url}: ${error.cause ?? error}`};
+      const problem = {code, detail: `${url}: ${error.cause ?? error}`};
       return {status: 502, headers: new Headers(), body: JSON.stringify(problem)};
     } finally {
       clearTimeout(timer);
@@ -242,8 +273,8 @@ function userOf(reply) {
 /** @param {Reply} reply */
 function errorOf({status, body}) {
   try {
-    const {code, detail} = JSON.parse(body);
-    if (code) return new TandemError(status, code, detail);
+    const {code, detail, errors} = JSON.parse(body);
+    if (code) return new TandemError(status, code, detail, errors);
   } catch {
     // a proxy's error page
   }

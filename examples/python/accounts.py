@@ -13,8 +13,10 @@ Usage: python3 accounts.py COMMAND
 
 Environment:
 
-  TANDEM_GATEWAY       by default http://127.0.0.1:8080
+  TANDEM_GATEWAY       one or more URLs, with commas; by default http://127.0.0.1:8080
   TANDEM_TOKEN         if the gateway requires one: write+private, or admin for setup
+  TANDEM_TOKEN_FILE    a file with that token
+  SSL_CERT_FILE        your own CA, for HTTPS
   SESSION_ERA          any text; give it a new value before every restore or undo, which would revive ended sessions
 """
 # A write is atomic only within one user. So all that decides a login lives in the account, and each change has
@@ -360,5 +362,5 @@ def run(arguments: list[str]) -> str:
 if __name__ == "__main__":
     try:
         print(run(sys.argv[1:]))
-    except (NotSetUp, TandemError, ValueError) as failure:
+    except (NotSetUp, OSError, TandemError, ValueError) as failure:
         sys.exit(str(failure))

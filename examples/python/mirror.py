@@ -2,7 +2,8 @@
 
 Usage: python3 mirror.py [--follow]
 
-It ends once it has caught up, except with --follow. It reads TANDEM_GATEWAY and TANDEM_TOKEN.
+It ends once it has caught up, and fails after 15 s without progress. With --follow it does neither.
+It reads TANDEM_GATEWAY, and TANDEM_TOKEN or else TANDEM_TOKEN_FILE. For HTTPS with your own CA, set SSL_CERT_FILE.
 """
 import http.client
 import json
@@ -10,13 +11,14 @@ import os
 import sqlite3
 import sys
 import time
+from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
 from urllib.parse import urlencode
 from urllib.request import Request, urlopen
 
-FEED = (os.environ.get("TANDEM_GATEWAY") or "http://127.0.0.1:8080").rstrip("/") + "/api/user/changes"
-TOKEN = os.environ.get("TANDEM_TOKEN")
+GATEWAYS = (os.environ.get("TANDEM_GATEWAY") or "http://127.0.0.1:8080").replace(",", " ").split()
+RETRY_FOR = 15  # seconds
 SCHEMA = """create table if not exists users (id primary key, shard, name, email, "group", attributes);
             create table if not exists feed (one primary key, token)"""
 
@@ -35,35 +37,52 @@ def apply(db: sqlite3.Connection, line: dict[str, Any]) -> None:
             db.commit()
 
 
-def read(db: sqlite3.Connection, follow: bool) -> bool:
+def position(db: sqlite3.Connection) -> dict[str, str]:
+    return {"since": token for (token,) in db.execute("select token from feed")}
+
+
+def api_token() -> str:
+    """The file is read for each connection, because it may have been rotated."""
+    token, file = os.environ.get("TANDEM_TOKEN", "").strip(), os.environ.get("TANDEM_TOKEN_FILE")
+    return token or (Path(file).read_text().strip() if file else "")
+
+
+def read(db: sqlite3.Connection, gateway: str, follow: bool) -> bool:
     """Applies the lines of one connection. Returns whether the work is done."""
-    query = {"follow": json.dumps(follow), "on_gap": "copy"}
-    for (token,) in db.execute("select token from feed"):
-        query["since"] = token
-    request = Request(f"{FEED}?{urlencode(query)}", headers={"Authorization": "Bearer " + TOKEN} if TOKEN else {})
-    with urlopen(request, timeout=5) as response:
-        for line in map(json.loads, response):
-            apply(db, line)
-            if line.get("caught_up") and not follow:
-                return True
+    query = {"follow": json.dumps(follow), "on_gap": "copy"} | position(db)
+    request = Request(f"{gateway.rstrip('/')}/api/user/changes?{urlencode(query)}")
+    if token := api_token():
+        request.add_unredirected_header("Authorization", "Bearer " + token)  # a redirect may lead to another server
+    try:
+        with urlopen(request, timeout=5) as response:
+            for line in map(json.loads, response):
+                apply(db, line)
+                if line.get("caught_up") and not follow:
+                    return True
+    except (OSError, ValueError, http.client.HTTPException) as error:
+        if isinstance(error, HTTPError) and error.code not in (429, 502, 503, 504):
+            sys.exit(f"{gateway}: {error}: {error.read().decode(errors='replace')}")
+        print(f"{gateway}: {error}", file=sys.stderr)
+    db.rollback()  # the next connection repeats what followed the last checkpoint
     return False
 
 
 def main() -> None:
     if sys.argv[1:] not in ([], ["--follow"]):
         sys.exit(__doc__)
+    if not GATEWAYS or not all(url.lower().startswith(("http://", "https://")) for url in GATEWAYS):
+        sys.exit("each gateway's URL must begin with http:// or https://")
+    follow = "--follow" in sys.argv
     db = sqlite3.connect("users.db")
     db.executescript(SCHEMA)
-    while True:
-        try:
-            if read(db, follow="--follow" in sys.argv):
-                break
-        except (OSError, ValueError, http.client.HTTPException) as error:
-            if isinstance(error, HTTPError) and error.code not in (429, 502, 503, 504):
-                sys.exit(error.read().decode())
-            print("reconnecting:", error, file=sys.stderr)
-        db.rollback()  # the next connection repeats what followed the last checkpoint
-        time.sleep(0.5)
+
+    reached, deadline = position(db), time.monotonic() + RETRY_FOR
+    while not any(read(db, gateway, follow) for gateway in GATEWAYS):
+        if position(db) != reached:
+            reached, deadline = position(db), time.monotonic() + RETRY_FOR
+        if not follow and time.monotonic() > deadline:
+            sys.exit(f"no progress for {RETRY_FOR} s; the next run continues from here")
+        time.sleep(1)  # as a gateway's Retry-After asks
     print(*db.execute("select count(*) from users").fetchone(), "users")
 
 

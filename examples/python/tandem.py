@@ -1,7 +1,7 @@
 """A client for Tandem's REST API, for Python 3.10 or later. Copy this file into your program.
 
 Share one Tandem among all threads. It keeps its connections, and retries each write so that it executes at most once.
-For HTTPS with your own CA, set SSL_CERT_FILE.
+It reads TANDEM_GATEWAY, and TANDEM_TOKEN or else TANDEM_TOKEN_FILE. For HTTPS with your own CA, set SSL_CERT_FILE.
 """
 import http.client
 import json
@@ -13,6 +13,7 @@ import uuid
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from email.message import Message
+from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode, urljoin, urlsplit
 
@@ -21,17 +22,19 @@ Json = dict[str, Any]
 USERS = "/api/user"
 STAMP_REUSE = 2  # seconds; a stamp lasts 8, which leaves 6 for retries
 SOCKET_TIMEOUT = 10  # seconds; the gateway responds within 9
+SCAN_TIMEOUT = 32  # but a list or a count may scan for 30
 
 
 class TandemError(Exception):
     """Branch on `code`. After "uncertain", the write may have been executed, so read the user to find out."""
 
-    def __init__(self, status: int, code: str, detail: str) -> None:
+    def __init__(self, status: int, code: str, detail: str, errors: list[Json] | None = None) -> None:
         super().__init__(status, code, detail)
         self.status, self.code, self.detail = status, code, detail
+        self.errors = errors or []  # a "field" and a "detail" for each invalid field or parameter
 
     def __str__(self) -> str:
-        return f"{self.code}: {self.detail}"
+        return f"{self.code}: {self.detail}" + "".join(f"; {e.get('field')}: {e.get('detail')}" for e in self.errors)
 
 
 def quote(text: str) -> str:
@@ -60,22 +63,30 @@ class _Call:
     key: str
     stamp: str
     deadline: float
+    gateway: int
+    failovers: int = 0
     may_have_run: bool = False
 
 
 class Tandem:
     def __init__(self, url: str = "", token: str = "", *, private: bool = False, retry_for: float = 15) -> None:
-        """With `private`, users include their private attributes. Retries end after `retry_for` seconds."""
-        self._url = urlsplit(url or os.environ.get("TANDEM_GATEWAY") or "http://127.0.0.1:8080")
-        if self._url.scheme not in ("http", "https"):
-            raise ValueError("the gateway's URL must begin with http:// or https://")
-        token = token or os.environ.get("TANDEM_TOKEN", "")
-        self._authorization = {"Authorization": "Bearer " + token} if token else {}
+        """`url` may list several gateways, with commas. With `private`, users include their private attributes.
+
+        A call tries each gateway once, and then retries for `retry_for` seconds.
+        """
+        listed = url or os.environ.get("TANDEM_GATEWAY") or "http://127.0.0.1:8080"
+        self._urls = [urlsplit(one.rstrip("/")) for one in listed.replace(",", " ").split()]
+        if not self._urls or any(one.scheme not in ("http", "https") for one in self._urls):
+            raise ValueError("each gateway's URL must begin with http:// or https://")
+        self._gateway = 0  # where the next call begins
+        self._token = (token or os.environ.get("TANDEM_TOKEN", "")).strip()
+        self._token_file = None if self._token else os.environ.get("TANDEM_TOKEN_FILE")
         self.private = private
         self._include = "meta,private" if private else "meta"
         self._retry_for = retry_for
         self._stamp = ("new", 0.0)  # the latest one, and until when to use it
-        self._idle: dict[int, list[http.client.HTTPConnection]] = {}  # by process: a fork must not share connections
+        # By process and gateway, because a fork must not share connections.
+        self._idle: dict[tuple[int, int], list[http.client.HTTPConnection]] = {}
 
     def get(self, id: str) -> Json | None:
         """Returns the user, if there is one. The id may be untrusted."""
@@ -138,6 +149,8 @@ class Tandem:
             ids = [write["user"]["id"] for write in pending]
             body = "\n".join(map(json.dumps, pending)).encode()
             try:
+                if results and time.monotonic() > call.deadline:
+                    raise TandemError(503, "uncertain", "the write has failed until the end of its retries")
                 response = self._retry(call, "POST", USERS + "/batch", body, {"Content-Type": "application/x-ndjson"})
             except TandemError as error:
                 if not results:
@@ -147,7 +160,7 @@ class Tandem:
                 break
             results |= zip(ids, map(json.loads, response.body.splitlines()), strict=True)
             if pending := [write for id, write in zip(ids, pending) if results[id]["status"] == 503]:
-                call.may_have_run = True  # so the stamp stays, and its expiry ends this loop
+                call.may_have_run = True  # so the stamp stays
                 time.sleep(1)
         return [results[write["user"]["id"]] for write in writes]
 
@@ -158,22 +171,28 @@ class Tandem:
 
     def close(self) -> None:
         """Closes the idle connections. The client stays usable."""
-        for connection in self._idle.pop(os.getpid(), []):
-            connection.close()
+        for gateway in range(len(self._urls)):
+            for connection in self._idle.pop((os.getpid(), gateway), []):
+                connection.close()
 
     def _path(self, id: str) -> str:
         return f"{_user_path(id)}?include={self._include}"
 
     def _begin(self) -> _Call:
         (stamp, until), now = self._stamp, time.monotonic()
-        return _Call(str(uuid.uuid4()), stamp if now < until else "new", now + self._retry_for)
+        if self._token_file:  # it may have been rotated, and is empty while it is being written
+            self._token = Path(self._token_file).read_text().strip() or self._token
+        return _Call(str(uuid.uuid4()), stamp if now < until else "new", now + self._retry_for, self._gateway)
 
     def _retry(self, call: _Call, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Response:
         is_write = method not in ("GET", "HEAD")
-        headers = headers | self._authorization | ({"Idempotency-Key": call.key} if is_write else {})
+        # Without no-cache, an aggregator could serve a read, and miss the latest writes.
+        headers = headers | ({"Idempotency-Key": call.key} if is_write else {"Cache-Control": "no-cache"})
+        if self._token:
+            headers["Authorization"] = "Bearer " + self._token
         while True:
             # Reads send a stamp too, because their responses then bring a fresh one for the next write.
-            response = self._send(method, path, body, headers | {"Tandem-Stamp": call.stamp})
+            response = self._send(call.gateway, method, path, body, headers | {"Tandem-Stamp": call.stamp})
             if response.status < 300:
                 return response
             error = _error(response)
@@ -183,7 +202,16 @@ class Tandem:
             was_refused = error.status in (428, 429) or error.code in ("unavailable", "overloaded")
             if is_write and call.stamp != "new" and not was_refused:
                 call.may_have_run = True
-            is_stale, is_late = error.status == 428, time.monotonic() > call.deadline
+            if error.status >= 500:
+                self._gateway = call.gateway = (call.gateway + 1) % len(self._urls)
+                call.failovers += 1
+                if call.failovers < len(self._urls):  # a silent gateway must not use up the next one's time
+                    call.deadline = time.monotonic() + self._retry_for
+                    continue
+
+            asked = response.headers.get("Retry-After", "")
+            pause = max(0.1, float(asked) if asked.isdecimal() else 0)
+            is_stale, is_late = error.status == 428, time.monotonic() + pause > call.deadline
             if call.may_have_run and (is_stale or is_late):  # with a new stamp, the write could execute twice
                 raise TandemError(503, "uncertain", f"the write may have been executed; last error: {error}")
             if is_late:
@@ -192,30 +220,32 @@ class Tandem:
             if is_stale and "Tandem-Stamp" in response.headers:
                 call.stamp = response.headers["Tandem-Stamp"]
             else:
-                pause = response.headers.get("Retry-After", "")
-                time.sleep(int(pause) if pause.isdecimal() else 0.1)
+                time.sleep(pause)
 
-    def _send(self, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Response:
+    def _send(self, gateway: int, method: str, path: str, body: bytes | None, headers: dict[str, str]) -> Response:
         """Makes one attempt. A failure of the network becomes a 502, as if a proxy had reported it."""
+        url, pool = self._urls[gateway], (os.getpid(), gateway)
         try:
-            connection = self._idle[os.getpid()].pop()  # atomic, so no other thread gets this connection
+            connection = self._idle[pool].pop()  # atomic, so no other thread gets this connection
         except LookupError:
-            connect = http.client.HTTPSConnection if self._url.scheme == "https" else http.client.HTTPConnection
-            connection = connect(self._url.netloc, timeout=SOCKET_TIMEOUT)
+            connect = http.client.HTTPSConnection if url.scheme == "https" else http.client.HTTPConnection
+            connection = connect(url.netloc, timeout=SOCKET_TIMEOUT)
 
+        may_scan = method == "GET" and path.partition("?")[0] in (USERS, USERS + "/count")
         sent = time.monotonic()
         try:
-            connection.request(method, self._url.path.rstrip("/") + path, body, headers)
+            connection.request(method, url.path + path, body, headers)
+            connection.sock.settimeout(SCAN_TIMEOUT if may_scan else SOCKET_TIMEOUT)
             received = connection.getresponse()
             response = Response(received.status, received.headers, received.read())
         except (OSError, http.client.HTTPException) as error:
             connection.close()
             self.close()  # the idle ones are probably broken too
             code = "unavailable" if isinstance(error, ConnectionRefusedError) else "no_response"
-            problem = {"code": code, "detail": f"{self._url.netloc}: {error}"}
+            problem = {"code": code, "detail": f"{url.netloc}: {error}"}
             return Response(502, Message(), json.dumps(problem).encode())
 
-        self._idle.setdefault(os.getpid(), []).append(connection)
+        self._idle.setdefault(pool, []).append(connection)
         if stamp := response.headers.get("Tandem-Stamp"):
             self._stamp = (stamp, sent + STAMP_REUSE)
         return response
@@ -234,6 +264,6 @@ def _user(user: Json) -> Json:
 def _error(response: Response) -> TandemError:
     try:
         problem = response.json()
-        return TandemError(response.status, problem["code"], problem["detail"])
+        return TandemError(response.status, problem["code"], problem["detail"], problem.get("errors"))
     except (ValueError, LookupError, TypeError):  # a proxy's error page
         return TandemError(response.status, "unknown", f"the status is {response.status}")

@@ -91,32 +91,74 @@ func (r *rig) behindFlakyProxy(t *testing.T, isStrict bool) string {
 	return proxy.URL
 }
 
-// exampleClient says how to run programs with one of the clients in examples.
+// exampleClient says how to run programs with one of the clients in examples. Each program is a list of arguments.
 type exampleClient struct {
-	interpreter, dir, quickstart string
-	untrustedIDs                 []string // the arguments for a program that reads and deletes each further argument
+	name, interpreter string
+	count             []string // reads all users, and prints their number
+	quickstart        []string // nil if the client cannot write
+	untrustedIDs      []string // reads and deletes each further argument
 }
 
-var exampleClients = []exampleClient{
-	{"python3", "python", "quickstart.py", []string{"-c", `import sys, tandem
-for id in sys.argv[1:]: assert not tandem.Tandem().get(id) and not tandem.Tandem().delete(id)`}},
-	{"node", "javascript", "quickstart.mjs", []string{"--input-type=module", "-e", `import {Tandem} from './tandem.mjs';
+var exampleClients = []exampleClient{{
+	name: "python", interpreter: "python3", quickstart: []string{"quickstart.py"},
+	count: []string{"-c", `import tandem; print(len(list(tandem.Tandem().find())), "users")`},
+	untrustedIDs: []string{"-c", `import sys, tandem
+for id in sys.argv[1:]: assert not tandem.Tandem().get(id) and not tandem.Tandem().delete(id)`},
+}, {
+	name: "javascript", interpreter: "node", quickstart: []string{"quickstart.mjs"},
+	count: []string{"--input-type=module", "-e", `import {Tandem} from './tandem.mjs';
+let n = 0;
+for await (const _ of new Tandem().find()) n++;
+console.log(n, 'users');`},
+	untrustedIDs: []string{"--input-type=module", "-e", `import {Tandem} from './tandem.mjs';
 for (const id of [undefined, ...process.argv.slice(1)]) {
   if (await new Tandem().get(id) || await new Tandem().delete(id)) throw id;
-}`}},
-}
+}`},
+}, {
+	name: "mirror", interpreter: "python3", count: []string{"mirror.py"},
+}}
 
-// runExample runs a program in a directory of examples, and skips the test if it is not installed.
-func runExample(t *testing.T, gateway, dir, program string, args ...string) (string, error) {
+// The programs run in the virtual time of testdata/clocks, which passes only when they sleep or get tookHeader. Each of
+// their requests says the time in clockHeader. Both are in seconds.
+const (
+	tookHeader  = "Test-Took"
+	clockHeader = "Test-Clock"
+)
+
+// runExample runs a program beside a copy of the examples, and skips the test if it is not installed. env overrides
+// the token.
+func runExample(t *testing.T, gateway, program string, args []string, env ...string) (string, error) {
 	t.Helper()
 	if _, err := exec.LookPath(program); err != nil {
 		t.Skip(err)
 	}
+
+	dir := t.TempDir()
+	for _, source := range []string{"../../examples/python", "../../examples/javascript", "testdata/clocks"} {
+		if err := os.CopyFS(dir, os.DirFS(source)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// Replacing the global timers would also affect Node's own HTTP client.
+	const useClock = "import {clearTimeout, fetch, performance, setTimeout} from './clock.mjs';"
+	client, err := os.ReadFile(filepath.Join(dir, "tandem.mjs"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeExampleFile(t, filepath.Join(dir, "tandem.mjs"), useClock+string(client))
+
 	run := exec.CommandContext(t.Context(), program, args...)
-	run.Dir = filepath.Join("../../examples", dir)
-	run.Env = append(os.Environ(), "TANDEM_TOKEN=secret", "TANDEM_GATEWAY="+gateway, "PYTHONDONTWRITEBYTECODE=1")
+	run.Dir = dir
+	run.Env = slices.Concat(os.Environ(),
+		[]string{"TANDEM_TOKEN=secret", "TANDEM_TOKEN_FILE=", "TANDEM_GATEWAY=" + gateway, "PYTHONPATH=" + dir}, env)
 	out, err := run.CombinedOutput()
 	return string(out), err
+}
+
+func writeExampleFile(t *testing.T, path, text string) {
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Error(err)
+	}
 }
 
 // expectAdaKing checks that a program has added one user to 250, and renamed her without undoing the proxy's update.
@@ -144,7 +186,7 @@ func TestTheCurlRecipeRuns(t *testing.T) {
 
 	r := newRig(t, ample, ample/2)
 	r.store.Fill(250)
-	out, err := runExample(t, r.behindFlakyProxy(t, false), ".", "bash", "-c", recipe)
+	out, err := runExample(t, r.behindFlakyProxy(t, false), "bash", []string{"-c", recipe})
 	if err != nil || !strings.Contains(out, "Ada King") {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -153,15 +195,33 @@ func TestTheCurlRecipeRuns(t *testing.T) {
 
 func TestTheExampleClients(t *testing.T) {
 	t.Parallel()
-	for _, client := range exampleClients {
-		for name, test := range map[string]func(*testing.T, exampleClient){
-			"survives a flaky proxy":         survivesAFlakyProxy,
-			"reuses connections and stamps":  reusesConnectionsAndStamps,
-			"retries a batch's failed lines": retriesFailedLines,
-			"keeps an expired stamp":         keepsAnExpiredStamp,
-			"sends no untrusted id":          sendsNoUntrustedID,
-		} {
-			t.Run(client.dir+" "+name, func(t *testing.T) { test(t, client) })
+	for _, scenario := range []struct {
+		name   string
+		writes bool
+		test   func(*testing.T, exampleClient)
+	}{
+		{"uses admin.env", false, usesAdminEnv},
+		{"prefers the token to its file", false, prefersTheToken},
+		{"rereads the token file", false, rereadsTheTokenFile},
+		{"refuses a URL without a scheme", false, refusesABareAddress},
+		{"leaves a failed gateway", false, leavesAFailedGateway},
+		{"names the invalid field", false, namesTheInvalidField},
+		{"waits as long as the gateway", false, waitsAsLongAsTheGateway},
+		{"bounds its retries", false, boundsItsRetries},
+		{"sends no token after a redirect", false, sendsNoTokenAfterARedirect},
+		{"reads its own writes", true, readsItsOwnWrites},
+		{"survives a flaky proxy", true, survivesAFlakyProxy},
+		{"reuses connections and stamps", true, reusesConnectionsAndStamps},
+		{"repeats a write at another gateway", true, repeatsAWriteElsewhere},
+		{"retries a batch's failed lines", true, retriesFailedLines},
+		{"bounds a batch's retries", true, boundsABatchsRetries},
+		{"keeps an expired stamp", true, keepsAnExpiredStamp},
+		{"sends no untrusted id", true, sendsNoUntrustedID},
+	} {
+		for _, client := range exampleClients {
+			if !scenario.writes || client.quickstart != nil {
+				t.Run(client.name+" "+scenario.name, func(t *testing.T) { scenario.test(t, client) })
+			}
 		}
 	}
 }
@@ -169,7 +229,7 @@ func TestTheExampleClients(t *testing.T) {
 // mustQuickstart runs a client's quickstart, which must report its batch and the given number of users.
 func mustQuickstart(t *testing.T, client exampleClient, gateway, users string) {
 	t.Helper()
-	out, err := runExample(t, gateway, client.dir, client.interpreter, client.quickstart)
+	out, err := runExample(t, gateway, client.interpreter, client.quickstart)
 	if err != nil || !strings.HasSuffix(strings.ReplaceAll(out, " ", ""), "[201,201,201]\n"+users+"users\n") {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -208,6 +268,51 @@ func reusesConnectionsAndStamps(t *testing.T, client exampleClient) {
 	}
 }
 
+// repeatsAWriteElsewhere has a first gateway that executes a create, but loses the response.
+func repeatsAWriteElsewhere(t *testing.T, client exampleClient) {
+	routes := Routes(newRig(t, ample, ample/2).service)
+	var lost atomic.Int32
+	first := serveExample(t, func(w http.ResponseWriter, q *http.Request) {
+		if q.Header.Get(api.StampHeader) == api.NoStamp {
+			routes.ServeHTTP(w, q)
+			return
+		}
+		routes.ServeHTTP(httptest.NewRecorder(), q)
+		lost.Add(1)
+		panic(http.ErrAbortHandler)
+	})
+	mustQuickstart(t, client, first+","+serveExample(t, routes.ServeHTTP), "1")
+	if lost.Load() != 1 {
+		t.Errorf("the failed gateway got %d requests, want 1", lost.Load())
+	}
+}
+
+func readsItsOwnWrites(t *testing.T, client exampleClient) {
+	routes := Routes(newRig(t, ample, ample/2).service)
+	mustQuickstart(t, client, serveExample(t, func(w http.ResponseWriter, q *http.Request) {
+		if isRead(q.Method) && !wantsCurrent(q.Header) {
+			t.Errorf("an aggregator may serve %s", q.URL)
+		}
+		routes.ServeHTTP(w, q)
+	}), "1")
+}
+
+// boundsABatchsRetries fails each line of a batch, and lets no stamp expire.
+func boundsABatchsRetries(t *testing.T, client exampleClient) {
+	routes := Routes(newRig(t, ample, ample/2).service)
+	gateway := serveExample(t, func(w http.ResponseWriter, q *http.Request) {
+		if q.URL.Path != "/api/user/batch" {
+			routes.ServeHTTP(w, q)
+		} else if !refusesLateRetry(t, w, q) {
+			_, _ = io.WriteString(w, strings.Repeat(`{"status":503,"problem":{"code":"unavailable"}}`+"\n", 3))
+		}
+	})
+	out, err := runExample(t, gateway, client.interpreter, client.quickstart)
+	if err != nil || !strings.Contains(strings.ReplaceAll(out, " ", ""), "[503,503,503]") {
+		t.Errorf("got %v, want three failed lines:\n%s", err, out)
+	}
+}
+
 func retriesFailedLines(t *testing.T, client exampleClient) {
 	routes := Routes(newRig(t, ample, ample/2).service)
 	var first atomic.Value // the key and stamp of the first attempt that was executed
@@ -243,7 +348,7 @@ func keepsAnExpiredStamp(t *testing.T, client exampleClient) {
 		w.Header().Set(api.StampHeader, fmt.Sprint("stamp-", attempt))
 		w.WriteHeader(http.StatusPreconditionRequired)
 	})
-	out, err := runExample(t, gateway, client.dir, client.interpreter, client.quickstart)
+	out, err := runExample(t, gateway, client.interpreter, client.quickstart)
 	if err == nil || !strings.Contains(out, "uncertain: ") || attempts.Load() != 3 {
 		t.Errorf("got %v after %d attempts, want an uncertain write after 3:\n%s", err, attempts.Load(), out)
 	}
@@ -253,7 +358,7 @@ func sendsNoUntrustedID(t *testing.T, client exampleClient) {
 	gateway := serveExample(t, func(_ http.ResponseWriter, q *http.Request) { t.Errorf("got %s %s", q.Method, q.URL) })
 	ids := []string{"", "count", "changes", ".", "..", "?limit=1", "a/../count", "a#", "a\n", strings.Repeat("a", 129)}
 	args := slices.Concat(client.untrustedIDs, ids)
-	if out, err := runExample(t, gateway, client.dir, client.interpreter, args...); err != nil {
+	if out, err := runExample(t, gateway, client.interpreter, args); err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
