@@ -75,7 +75,7 @@ func showingWarnings(gateway httpapi.Client, log io.Writer) httpapi.Client {
 
 // scanFlags are the flags of a list and a count about scans.
 type scanFlags struct {
-	NoScan bool `help:"Fail instead of scanning all users, and say which index would serve the query." env:"-"`
+	NoScan bool `help:"Fail instead of scanning all users for lack of an index, and say which index would serve the query." env:"-"`
 }
 
 // withScanFlags adds the parameter of the flags to a query.

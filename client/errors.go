@@ -29,7 +29,7 @@ var (
 	// ErrInvalid means that a user, a query or a setting is invalid, or that a query needs an index that is missing.
 	ErrInvalid = errors.New("invalid request")
 
-	// ErrScanRefused means that a query with NoScan needs a scan. The error's detail says why.
+	// ErrScanRefused means that a query with NoScan lacks an index. The error's detail says why.
 	ErrScanRefused = errors.New("scan refused")
 
 	// ErrDenied means that a gateway rejected the token, or that its role is too low.

@@ -47,7 +47,8 @@ type Query struct {
 	// ErrInvalid. Args may have any text.
 	Strict bool
 
-	// NoScan fails with ErrScanRefused instead of scanning. A gateway before v0.9.0 rejects it with ErrInvalid.
+	// NoScan fails with ErrScanRefused instead of scanning for lack of an index. A scan that is only cheaper than the
+	// index still runs. A gateway before v0.9.0 rejects NoScan with ErrInvalid.
 	NoScan bool
 }
 
