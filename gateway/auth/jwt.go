@@ -20,7 +20,15 @@ const (
 )
 
 // jwtMethods are the accepted algorithms. All are asymmetric, so the published keys cannot be used to forge a JWT.
-var jwtMethods = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
+var jwtMethods = []string{
+	"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA", "Ed25519",
+}
+
+// ed25519Method is EdDSA under the name that RFC 9864 replaces it with, which the JWT library does not know.
+type ed25519Method struct{ *jwt.SigningMethodEd25519 }
+
+// Alg implements jwt.SigningMethod.
+func (ed25519Method) Alg() string { return "Ed25519" }
 
 var (
 	errNoKey = errors.New("the JWK Set has no key")
@@ -48,6 +56,9 @@ var jwtReasons = []struct {
 // newJWTLookup returns a Lookup that verifies JWTs. If no current key verifies a JWT, the lookup waits until the keys
 // have been fetched again, because the JWT's key may have just been published.
 func newJWTLookup(c Config, keys keySource, log *slog.Logger) Lookup {
+	renamed := ed25519Method{jwt.SigningMethodEdDSA}
+	jwt.RegisterSigningMethod(renamed.Alg(), func() jwt.SigningMethod { return renamed })
+
 	options := []jwt.ParserOption{jwt.WithValidMethods(jwtMethods), jwt.WithAudience(c.JWTAudience),
 		jwt.WithIssuer(c.JWTIssuer), jwt.WithExpirationRequired(), jwt.WithLeeway(jwtLeeway)}
 	parser := jwt.NewParser(options...)

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/base64"
@@ -80,6 +81,40 @@ func TestEachInvalidJWTHasItsReason(t *testing.T) {
 		}
 	}
 }
+
+func TestBothNamesOfEd25519(t *testing.T) {
+	public, key, _ := ed25519.GenerateKey(nil)
+	_, otherKey, _ := ed25519.GenerateKey(nil)
+
+	for _, c := range []struct {
+		keyAlg, alg string
+		key         ed25519.PrivateKey
+		reason      string
+	}{
+		{"", "EdDSA", key, ""},
+		{"", "Ed25519", key, ""},
+		{"EdDSA", "EdDSA", key, ""},
+		{"Ed25519", "Ed25519", key, ""},
+		{"", "Ed25519", otherKey, "wrong signature"},
+	} {
+		set := fmt.Sprintf(`{"keys":[{"kty":"OKP","crv":"Ed25519","alg":%q,"x":%q}]}`, c.keyAlg,
+			base64.RawURLEncoding.EncodeToString(public))
+		find := openKeys(t, keyFile(t, set), slog.New(slog.DiscardHandler))
+
+		_, err := find(issue(t, c.key, "", namedMethod{jwt.SigningMethodEdDSA, c.alg}, nil))
+		if (err == nil) != (c.reason == "") || err != nil && !strings.Contains(err.Error(), c.reason) {
+			t.Errorf("%s with a key for %q: got the error %v, want %q", c.alg, c.keyAlg, err, c.reason)
+		}
+	}
+}
+
+// namedMethod signs like another method, but puts its own name in the JWT.
+type namedMethod struct {
+	jwt.SigningMethod
+	name string
+}
+
+func (m namedMethod) Alg() string { return m.name }
 
 // Open succeeds even if the key server fails.
 func TestKeysFromURL(t *testing.T) {
