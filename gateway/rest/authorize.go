@@ -122,8 +122,8 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 		id := publicRequestID(r, uuid.New())
 		resp := problem(code, decision.Detail)
 		resp.challenge = decision.Challenge
-		resp.closeConn = r.ContentLength != 0
-		writeResponse(w, id, &resp)
+		resp.unreadBody = r.ContentLength != 0
+		writeResponse(w, r, id, &resp)
 		auditRejected(service.Audit, newAuditEntry(r, token.Name, id, &resp))
 	})
 }

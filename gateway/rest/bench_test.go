@@ -45,7 +45,8 @@ func BenchmarkServe(b *testing.B) {
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body := [2]byte{}
 		_, _ = io.ReadFull(r.Body, body[:])
-		writeResponse(w, "0198c0de-7a11-7000-8000-0123456789ab", &response{status: 201, body: body[:], etag: `"1-7"`, location: "a", nodesTouched: 2})
+		writeResponse(w, r, "0198c0de-7a11-7000-8000-0123456789ab",
+			&response{status: 201, body: body[:], etag: `"1-7"`, location: "a", nodesTouched: 2})
 	})
 	for _, by := range []string{"front", "library"} {
 		b.Run(by, func(b *testing.B) {

@@ -122,7 +122,7 @@ func checkBodyHeaders(limits bodyLimits, r *http.Request) (code, detail string) 
 // bodyProblem rejects a request whose body has not been read to its end.
 func bodyProblem(r *http.Request, code, detail string) *response {
 	resp := newProblem(code, detail)
-	resp.closeConn = true
+	resp.unreadBody = true
 	if r.Method == http.MethodPatch {
 		resp.acceptPatch = patchTypes
 	}

@@ -172,7 +172,7 @@ func TestAPageThatIsTooLong(t *testing.T) {
 	}
 
 	got := httptest.NewRecorder()
-	writeResponse(got, "id", refused)
+	writeResponse(got, httptest.NewRequest("GET", "/", nil), "id", refused)
 	if got.Code != http.StatusBadRequest || !json.Valid(got.Body.Bytes()) ||
 		!strings.Contains(got.Body.String(), "use a smaller limit") {
 		t.Errorf("%d %s", got.Code, got.Body)

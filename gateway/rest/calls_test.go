@@ -296,7 +296,7 @@ func TestUncertaintyNote(t *testing.T) {
 		resp := outcomeResponse("x", &op, http.StatusOK, api.Include{}, nil)
 
 		got := httptest.NewRecorder()
-		writeResponse(got, "id", &resp)
+		writeResponse(got, httptest.NewRequest("GET", "/", nil), "id", &resp)
 		if !strings.Contains(got.Body.String(), `"detail":"`+want+`"`) || got.Code != http.StatusServiceUnavailable {
 			t.Errorf("expected %s, found %d %s", want, got.Code, got.Body)
 		}

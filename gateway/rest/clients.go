@@ -155,9 +155,11 @@ func LimitRequests(service *Service, next http.Handler) http.Handler {
 
 		id := publicRequestID(r, uuid.New())
 		resp := problem(api.CodeClientLimit, detail)
-		isExcessConn := isExcess && !isForwarded(remote) // a proxy's connection also serves other clients
-		resp.closeConn = isExcessConn || r.ContentLength != 0
-		writeResponse(w, id, &resp)
+		resp.unreadBody = r.ContentLength != 0
+		if isExcess && !isForwarded(remote) { // a proxy's connection also serves other clients
+			front.MarkLast(w.Header())
+		}
+		writeResponse(w, r, id, &resp)
 		auditRejected(service.Audit, newAuditEntry(r, "", id, &resp))
 	})
 }

@@ -104,7 +104,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		}
 		handlerGotBody := e.readsBody && invalid == nil
 		if r.ContentLength != 0 && !handlerGotBody {
-			resp.closeConn = true
+			resp.unreadBody = true
 		}
 		if e.spansShards && resp.timing == nil { // for single users, the router provides the timing
 			resp.timing = timingIfSlow(service, c)
@@ -112,7 +112,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		resp.stamp = stamp
 		resp.private = c.private
 		id := publicRequestID(r, c.requestID)
-		writeResponse(w, id, &resp)
+		writeResponse(w, r, id, &resp)
 
 		// Log the request now, because a slow client can delay the rest for long.
 		if resp.timing != nil || resp.status >= http.StatusInternalServerError {
@@ -194,18 +194,18 @@ func newStreamEndpoint(stream http.Handler, parameters []string) httprouter.Hand
 			resp = &response{status: http.StatusOK}
 			applyPreconditions(&conditions, resp)
 		}
-		resp.closeConn = r.ContentLength != 0
+		resp.unreadBody = r.ContentLength != 0
 
 		id := publicRequestID(r, uuid.New())
 		if resp.status != http.StatusOK {
-			writeResponse(w, id, resp)
+			writeResponse(w, r, id, resp)
 			return
 		}
 
 		w.Header().Set("X-Request-Id", id)
 		w.Header().Set("Tandem-Nodes-Touched", "0")
-		if resp.closeConn {
-			w.Header().Set("Connection", "close")
+		if resp.unreadBody {
+			skipBody(w, r)
 		}
 		stream.ServeHTTP(w, r)
 	}

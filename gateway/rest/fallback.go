@@ -28,7 +28,7 @@ func panicHandler(service *Service) func(http.ResponseWriter, *http.Request, any
 		service.Log.Error("handler panicked", "path", r.URL.Path, "request", id, "trace", traceID(r.Header),
 			"cause", cause, "stack", string(debug.Stack()))
 
-		writeResponse(w, id, newProblem(api.CodeInternal, "internal error; see the gateway's log"))
+		writeResponse(w, r, id, newProblem(api.CodeInternal, "internal error; see the gateway's log"))
 	}
 }
 

@@ -139,6 +139,44 @@ func TestTokensAndHTTPS(t *testing.T) {
 	}
 }
 
+// A proxy may share one HTTP/2 connection among its callers, so a refusal of one must not end it.
+func TestRefusalOverHTTP2EndsOnlyItsStream(t *testing.T) {
+	t.Parallel()
+	r, trust, _ := securedRig(t)
+	transport := &http.Transport{TLSClientConfig: trust, ForceAttemptHTTP2: true}
+	conn, err := transport.NewClientConn(t.Context(), "https", r.listen)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+
+	for _, c := range []struct {
+		method, path, token, contentType string
+		want                             int
+	}{
+		{"POST", "/api/user", "other", jsonType, 401},
+		{"POST", "/api/user", "r", jsonType, 403},
+		{"POST", "/api/user", "w", "text/plain", 415},
+		{"POST", "/api/user?colour=red", "w", jsonType, 400},
+		{"POST", "/api/users", "w", jsonType, 404},
+		{"GET", "/openapi.yaml", "r", jsonType, 200}, // its handler writes its own response
+		{"POST", "/api/user", "w", jsonType, 201},
+	} {
+		request, _ := http.NewRequest(c.method, "https://"+r.listen+c.path, strings.NewReader(ada))
+		request.Header.Set("Authorization", "Bearer "+c.token)
+		request.Header.Set("Content-Type", c.contentType)
+		got, err := conn.RoundTrip(request)
+		if err != nil {
+			t.Fatalf("%+v: the connection has not outlasted the previous request: %v", c, err)
+		}
+		_, err = io.Copy(io.Discard, got.Body)
+		got.Body.Close()
+		if err != nil || got.ProtoMajor != 2 || got.StatusCode != c.want {
+			t.Errorf("%+v: got %s over %s, and the error %v", c, got.Status, got.Proto, err)
+		}
+	}
+}
+
 // TestCertificateAndTokensAreReloaded keeps a connection open during the reload.
 func TestCertificateAndTokensAreReloaded(t *testing.T) {
 	t.Parallel()

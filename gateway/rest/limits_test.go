@@ -156,6 +156,36 @@ func TestConnectionLimit(t *testing.T) {
 	}
 }
 
+// Unlike other refusals, that of an excess connection must end it in HTTP/2 too.
+func TestExcessHTTP2ConnectionIsClosed(t *testing.T) {
+	t.Parallel()
+	service := *newRig(t, ample, ample).service
+	service.Config.ClientConnections = 1
+	service.clients = startClientLimits(service.Config)
+	server := httptest.NewUnstartedServer(LimitRequests(&service, Routes(&service)))
+	server.Listener, server.EnableHTTP2 = LimitConnections(&service, server.Listener), true
+	server.StartTLS()
+	defer server.Close()
+
+	transport := server.Client().Transport.(*http.Transport)
+	for _, want := range []int{200, 429} {
+		conn, err := transport.NewClientConn(t.Context(), "https", server.Listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+
+		got, err := (&http.Client{Transport: conn}).Get(server.URL + "/api/user/count")
+		if err != nil || got.ProtoMajor != 2 || got.StatusCode != want {
+			t.Fatalf("got %v and the error %v, want %d over HTTP/2", got, err, want)
+		}
+		got.Body.Close()
+		if want == 429 && !fake.Eventually(func() bool { return conn.Err() != nil }) {
+			t.Error("the excess connection stays open")
+		}
+	}
+}
+
 // TestManyAddressesTakeLittleMemory checks that old addresses are evicted, and that an IPv6 /64 counts as one client.
 func TestManyAddressesTakeLittleMemory(t *testing.T) { synctest.Test(t, testManyAddresses) }
 

@@ -125,7 +125,7 @@ func receive(t *testing.T, conn net.Conn) (*http.Response, string) {
 func TestClientsShareAProxysConnection(t *testing.T) {
 	for _, byFront := range []bool{true, false} {
 		conn := proxied(t, byFront, Config{}, func(w http.ResponseWriter, r *http.Request) {
-			writeResponse(w, "id", &response{status: 200, body: []byte(r.RemoteAddr)})
+			writeResponse(w, r, "id", &response{status: 200, body: []byte(r.RemoteAddr)})
 		})()
 
 		for _, client := range []string{"203.0.113.7", "203.0.113.7", "203.0.113.8", "unknown", "203.0.113.7"} {
@@ -143,8 +143,8 @@ func TestClientsShareAProxysConnection(t *testing.T) {
 
 func TestRateLimitBehindAProxy(t *testing.T) {
 	for _, byFront := range []bool{true, false} {
-		conn := proxied(t, byFront, Config{ClientRate: 1}, func(w http.ResponseWriter, _ *http.Request) {
-			writeResponse(w, "id", &response{status: 204})
+		conn := proxied(t, byFront, Config{ClientRate: 1}, func(w http.ResponseWriter, r *http.Request) {
+			writeResponse(w, r, "id", &response{status: 204})
 		})()
 
 		detail := ""
@@ -162,10 +162,10 @@ func TestRateLimitBehindAProxy(t *testing.T) {
 func TestConnectionLimitBehindAProxy(t *testing.T) {
 	for _, byFront := range []bool{true, false} {
 		entered, release := make(chan struct{}, 100), make(chan struct{})
-		dial := proxied(t, byFront, Config{ClientConnections: 1}, func(w http.ResponseWriter, _ *http.Request) {
+		dial := proxied(t, byFront, Config{ClientConnections: 1}, func(w http.ResponseWriter, r *http.Request) {
 			entered <- struct{}{}
 			<-release
-			writeResponse(w, "id", &response{status: 204})
+			writeResponse(w, r, "id", &response{status: 204})
 		})
 
 		var conns []net.Conn

@@ -57,11 +57,11 @@ type response struct {
 	timing       *router.Timing // nil unless the request was slow, failed or is traced
 	reservation  *reservation   // buffer space to release once the body is written; nil if none is reserved
 
-	abandoned bool // the gateway gave up because the client had left; see statusAbandoned
-	gzipped   bool // body is compressed
-	minimal   bool // the body was omitted because the client sent Prefer: return=minimal
-	private   bool // the response may reveal private attributes, so no cache may keep it
-	closeConn bool // close the connection afterwards, instead of waiting for the rest of an unread request body
+	abandoned  bool // the gateway gave up because the client had left; see statusAbandoned
+	gzipped    bool // body is compressed
+	minimal    bool // the body was omitted because the client sent Prefer: return=minimal
+	private    bool // the response may reveal private attributes, so no cache may keep it
+	unreadBody bool // the request's body has not been read to its end; see skipBody
 }
 
 // problem returns an error response that lists the invalid fields, if any.
@@ -101,7 +101,7 @@ var headerNames = [...]string{
 }
 
 // writeResponse sends a response. If it has a reservation, the caller must send the body with writePaced.
-func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
+func writeResponse(w http.ResponseWriter, r *http.Request, requestID string, resp *response) {
 	if isUnencodedProblem(resp) {
 		resp.body = api.EncodeProblem(resp.code, resp.detail, resp.fields)
 	}
@@ -129,8 +129,8 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 	}
 
 	var connection string
-	if resp.closeConn {
-		front.MarkLast(w.Header())
+	if resp.unreadBody {
+		skipBody(w, r)
 	}
 	if front.IsLast(w.Header()) {
 		connection = "close"
@@ -155,6 +155,14 @@ func writeResponse(w http.ResponseWriter, requestID string, resp *response) {
 		resp.stamp, resp.warning, resp.scan,
 	}
 	front.WriteResponse(w, resp.status, headerNames[:], values[:], resp.body, resp.reservation != nil)
+}
+
+// skipBody spares the gateway the wait for the rest of a request's body. In HTTP/1, that takes closing the connection
+// after the response. HTTP/2 resets only the stream (RFC 9113, section 8.1), and the connection serves other requests.
+func skipBody(w http.ResponseWriter, r *http.Request) {
+	if r.ProtoMajor == 1 {
+		front.MarkLast(w.Header())
+	}
 }
 
 // cacheControl returns the Cache-Control header of a response, or "". With no-transform, a proxy does not compress the
