@@ -24,6 +24,10 @@ jobs:
     runs-on: ubuntu-24.04
     container: debian:bookworm
     timeout-minutes: 45
+    env:
+      # setup-go caches the directories that "go env" names at its step, and .ci/run uses these when root starts it.
+      GOCACHE: /var/cache/tandem-ci/build
+      GOMODCACHE: /var/cache/tandem-ci/modules
     defaults:
       run:
         shell: bash
