@@ -27,27 +27,27 @@ func readManual(t *testing.T, pages ...string) string {
 	return all
 }
 
-// TestREADMECalls runs the README's six calls, changing only their address. A comment shows its call's output. The
-// calls must leave no user behind, because the other pages use the same id and email.
+// TestREADMECalls runs the README's six calls, changing only their address. The next block has a line of each
+// call's output. The calls must leave no user behind, because the other pages use the same id and email.
 func TestREADMECalls(t *testing.T) {
 	t.Parallel()
 	_, section, _ := strings.Cut(readManual(t, "README.md"), "## The six calls")
-	block := fence.FindStringSubmatch(section)
-	if block == nil {
-		t.Fatal("README.md shows no calls")
+	blocks := fence.FindAllStringSubmatch(section, 2)
+	if len(blocks) < 2 || blocks[1][1] != "text" {
+		t.Fatal("README.md shows no calls with their outputs")
 	}
 	c := startTest(t, 3)
-	parts := strings.Split(strings.ReplaceAll(block[3], "127.0.0.1:8080", c.plan.HTTP), "\ncurl ")
+	parts := strings.Split(strings.ReplaceAll(blocks[0][3], "127.0.0.1:8080", c.plan.HTTP), "\ncurl ")
 	variables, calls := parts[0], parts[1:]
-	if len(calls) != 6 {
-		t.Fatalf("got the calls %q, want six", calls)
+	shown := strings.Split(strings.TrimSpace(blocks[1][3]), "\n")
+	if len(calls) != 6 || len(shown) != 6 {
+		t.Fatalf("got the calls %q and the outputs %q, want six of each", calls, shown)
 	}
 
-	for _, call := range calls {
+	for i, call := range calls {
 		script := variables + "\ncurl -sS --fail --noproxy '*' " + call
 		output, err := exec.CommandContext(t.Context(), "sh", "-c", script).CombinedOutput()
-		_, shown, _ := strings.Cut(call, " # ")
-		if err != nil || !shownLines(shown).MatchString(strings.ReplaceAll(string(output), "\r", "")) {
+		if err != nil || !shownLines(shown[i]).MatchString(strings.ReplaceAll(string(output), "\r", "")) {
 			t.Errorf("curl %s: got the error %v and\n%s", call, err, output)
 		}
 	}

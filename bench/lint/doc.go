@@ -5,7 +5,8 @@
 //
 //	go test ./bench/lint -run TestHouseRules -lint.only=gateway/rest,node
 //
-// TestPages checks the links in the manual, and the mentions of its pages elsewhere.
+// TestPages checks the links in the manual, and the mentions of its pages elsewhere. TestCommandsCanBePasted checks
+// that its shell blocks, and the commands in help texts, work in bash and zsh.
 //
 // Every package needs a row in one of the imports_*_test.go files, listing what the package may import.
 package lint

@@ -3,7 +3,6 @@ package dev
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,10 +38,6 @@ func stopHint(dir string) string {
 func welcome(p Plan, detached bool, restart time.Duration) string {
 	own, _ := proc.OwnDir() // on failure, commands are shown without a directory
 	tandem := shell.Word(proc.Typed(filepath.Join(own, "tandem")))
-	clients := tandem
-	if _, err := os.Stat(proc.Binary(own, "bench")); err == nil { // "make run" does not build it
-		clients += " and " + TypedBench() + " run"
-	}
 
 	var b strings.Builder
 	fmt.Fprintf(&b, "Tandem is running. REST: http://%s/api/user/\n", p.HTTP)
@@ -62,7 +57,7 @@ func welcome(p Plan, detached bool, restart time.Duration) string {
 	fmt.Fprintf(&b, "  curl -i %s/api/user/ -H 'Content-Type: application/json' \\\n", gateway)
 	fmt.Fprintf(&b, "    -d '{\"id\":\"13AE742\",\"name\":\"Ada Lovelace\",\"email\":\"ada@example.org\",\"group\":1}'\n")
 	fmt.Fprintf(&b, "  curl -i %s/api/user/13AE742\n", gateway)
-	fmt.Fprintf(&b, "  export TANDEM_GATEWAY=%s   # for %s\n", gateway, clients)
+	fmt.Fprintf(&b, "  export TANDEM_GATEWAY=%s\n", gateway)
 	fmt.Fprintf(&b, "  %s user list\n", tandem)
 	fmt.Fprintf(&b, "  %s status\n", tandem)
 	fmt.Fprintf(&b, "  printf 'STATUS\\n' | nc -N 127.0.0.1 %d\n\n", p.Port)
