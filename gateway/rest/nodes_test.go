@@ -58,7 +58,11 @@ func startService(t *testing.T, members []proc.Member, shards int) *Service {
 		metrics.ForRouter(m), log)
 	t.Cleanup(func() { router.Stop(links) })
 
-	return Start(Service{Config: Config{UnreadMB: 64}, Router: links, Gate: gate, Metrics: m, Log: log,
+	// The queries of text ports get ample time too. The links must not: Stop would wait for their futile handshakes.
+	patient := *links
+	patient.Config.DialTimeout = ample
+
+	return Start(Service{Config: Config{UnreadMB: 64}, Router: &patient, Gate: gate, Metrics: m, Log: log,
 		Monitor: &admin.Monitor{}})
 }
 
