@@ -103,27 +103,22 @@ func TestASlowReaderIsCutOff(t *testing.T) {
 // TestABudgetForLongLists checks that when the budget is exhausted, long lists get 503 and small ones are still served.
 func TestABudgetForLongLists(t *testing.T) {
 	t.Parallel()
-	withEnoughTime(t, func(deadline time.Duration) error {
-		r := newRig(t, deadline, deadline/2)
-		r.fillLong(50, 10<<10)
-		others, refused := reserve(r.service, longBudgetBytes(r.service.Config), host.Clock()+int64(ample))
-		if refused != nil {
-			t.Fatal(refused)
-		}
+	r := newRig(t, brief, ample)
+	r.service.Config.Patience, r.service.Config.ListPatience = ample, ample // the wait for a buffer gets none of it
+	r.fillLong(50, 10<<10)
+	others, refused := reserve(r.service, longBudgetBytes(r.service.Config), host.Clock()+int64(ample))
+	if refused != nil {
+		t.Fatal(refused)
+	}
 
-		if err := mentions(r.Must(503, "GET", "/api/user?limit=1000", ""), "--buffered-mb"); err != nil {
-			return err
-		}
-		r.mustShow("tandem_lists_crowded_total 1")
+	if err := mentions(r.Must(503, "GET", "/api/user?limit=1000", ""), "--buffered-mb"); err != nil {
+		t.Fatal(err)
+	}
+	r.mustShow("tandem_lists_crowded_total 1")
 
-		small := r.Do("GET", "/api/user?limit=2", "")
-		release(others)
-		long := r.Do("GET", "/api/user?limit=1000", "")
-		if small.Status != 200 || long.Status != 200 {
-			return fmt.Errorf("got %d for a small list, and %d for a long one that has room", small.Status, long.Status)
-		}
-		return nil
-	})
+	r.Must(200, "GET", "/api/user?limit=2", "")
+	release(others)
+	r.Must(200, "GET", "/api/user?limit=1000", "")
 }
 
 // TestBufferBudget checks that reservations are granted in order, that one which times out holds no space and lets the

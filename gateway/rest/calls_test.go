@@ -17,6 +17,7 @@ import (
 	"tandem/gateway/router"
 	"tandem/internal/host"
 	"tandem/shard"
+	"tandem/shard/admit"
 	"tandem/wire"
 )
 
@@ -184,46 +185,37 @@ func TestLateResponseCounts(t *testing.T) {
 func TestADeadNodeBlocksNobody(t *testing.T) {
 	t.Parallel()
 	const stuck = 64
-	withEnoughTime(t, func(deadline time.Duration) error {
-		r := newRig(t, deadline, 50*time.Millisecond)
-		dead, well := r.idLedBy(0, "d"), r.idLedBy(1, "w")
-		var late error // the first request that has not had the wanted status
-		expect := func(want int, method, path, body string) {
-			if got := r.Do(method, path, body); got.Status != want && late == nil {
-				late = fmt.Errorf("%s %s: got %d %s, want %d", method, path, got.Status, got.Body, want)
-				if got.Status != 503 {
-					t.Error(late)
-				}
-			}
-		}
+	hasty := newRig(t, brief, 50*time.Millisecond)
+	r := hasty.unhurried()
+	dead, well := r.idLedBy(0, "d"), r.idLedBy(1, "w")
 
-		r.nodes[0].SetHook(staySilent)
-		ended := make(chan int, stuck)
-		for range stuck {
-			go func() { ended <- r.Do("GET", "/api/user/"+dead, "").Status }()
-		}
-		expect(201, "POST", "/api/user/", put(well))
-		for range 20 {
-			expect(200, "GET", "/api/user/"+well, "")
-		}
-		for range stuck {
-			if status := <-ended; status != 503 {
-				t.Errorf("the silent node's user is answered %d", status)
-			}
-		}
+	r.nodes[0].SetHook(staySilent)
+	ended := make(chan int, stuck)
+	for range stuck {
+		go func() { ended <- r.Do("GET", "/api/user/"+dead, "").Status }()
+	}
+	r.awaitGate("the reads are stuck", func(g admit.Gate) bool { return g.InFlight+g.Queued[admit.Read] == stuck })
+	r.Must(201, "POST", "/api/user/", put(well))
+	for range 20 {
+		r.Must(200, "GET", "/api/user/"+well, "")
+	}
+	hasty.Must(503, "GET", "/api/user/"+dead, "")
 
-		address := r.nodes[0].Listener.Addr().String()
-		r.nodes[0].Stop()
-		r.await(0, false)
-		expect(200, "GET", "/api/user/"+well, "")
-		r.Must(503, "GET", "/api/user/"+dead, "")
+	address := r.nodes[0].Listener.Addr().String()
+	r.nodes[0].Stop()
+	r.await(0, false)
+	r.Must(200, "GET", "/api/user/"+well, "")
+	hasty.Must(503, "GET", "/api/user/"+dead, "")
 
-		r.nodes[0].SetHook(nil)
-		r.nodes[0].Listen(t, address) // the gateway must notice the restart by itself
-		r.await(0, true)
-		expect(404, "GET", "/api/user/"+dead, "")
-		return late
-	})
+	r.nodes[0].SetHook(nil)
+	r.nodes[0].Listen(t, address) // the gateway must notice the restart by itself
+	r.await(0, true)
+	r.Must(404, "GET", "/api/user/"+dead, "")
+	for range stuck {
+		if status := <-ended; status != 404 && status != 503 { // 503 if the node was gone for long
+			t.Errorf("got %d for the dead node's user", status)
+		}
+	}
 }
 
 func TestHealth(t *testing.T) {

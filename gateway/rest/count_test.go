@@ -40,28 +40,29 @@ func TestCountsAvoidStaleReplicas(t *testing.T) {
 // the old views.
 func TestCountsAfterUnannouncedFailover(t *testing.T) {
 	t.Parallel()
-	for _, how := range []string{"deaf", "silent", "gone"} {
+	for how, c := range map[string]struct{ deadline, silence time.Duration }{
+		"deaf":   {generous, ample / 8}, // the gateway closes its connections
+		"silent": {ample, ample},        // it responds to pings, so it costs a third of the deadline
+		"gone":   {generous, ample},
+	} {
 		for dead := range 3 {
 			t.Run(fmt.Sprintf("db-%d %s", dead, how), func(t *testing.T) {
-				withEnoughTime(t, func(deadline time.Duration) error {
-					r := newRigWithNodeTimeout(t, deadline, deadline/50, deadline/12)
-					r.store.Fill(100)
-					r.store.SetViews(fake.Without(dead))
-					switch how {
-					case "deaf":
-						r.nodes[dead].SetDeaf(true)
-					case "silent":
-						r.nodes[dead].SetHook(staySilent)
-					case "gone":
-						r.nodes[dead].Stop()
-					}
+				t.Parallel()
+				r := newRigWithNodeTimeout(t, c.deadline, 50*time.Millisecond, c.silence)
+				r.store.Fill(100)
+				r.store.SetViews(fake.Without(dead))
+				switch how {
+				case "deaf":
+					r.nodes[dead].SetDeaf(true)
+				case "silent":
+					r.nodes[dead].SetHook(staySilent)
+				case "gone":
+					r.nodes[dead].Stop()
+				}
 
-					touched, err := r.countAndListAll()
-					if err == nil && touched != 2 {
-						t.Errorf("%d nodes touched", touched)
-					}
-					return err
-				})
+				if touched := r.countAndListAll(); touched != 2 {
+					t.Errorf("%d nodes touched", touched)
+				}
 			})
 		}
 	}

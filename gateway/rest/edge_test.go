@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -13,6 +12,8 @@ import (
 
 	"tandem/gateway/front"
 	"tandem/gateway/gatewaytest"
+	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/host"
 )
 
 func TestOptionsOfTheServer(t *testing.T) {
@@ -62,12 +63,11 @@ func TestPanicsAreCounted(t *testing.T) {
 // TestSlowUploadDoesNotUseTheDeadline checks that the deadline begins after the body has arrived.
 func TestSlowUploadDoesNotUseTheDeadline(t *testing.T) {
 	t.Parallel()
-	withEnoughTime(t, func(deadline time.Duration) error {
-		r := newRig(t, deadline, deadline/2)
+	checkDeadlineBeginsAfterPause(t, func(r *rig, pause func()) {
 		in, out := io.Pipe()
 		go func() {
 			_, _ = io.WriteString(out, ada[:10])
-			time.Sleep(deadline + deadline/10)
+			pause()
 			_, _ = io.WriteString(out, ada[10:])
 			out.Close()
 		}()
@@ -78,10 +78,30 @@ func TestSlowUploadDoesNotUseTheDeadline(t *testing.T) {
 		}
 		defer response.Body.Close()
 		if response.StatusCode != 201 {
-			return fmt.Errorf("got status %d", response.StatusCode)
+			t.Fatalf("got status %d", response.StatusCode)
 		}
-		return nil
 	})
+}
+
+// checkDeadlineBeginsAfterPause runs a write that pauses once. It examines the deadline that the node gets, because the
+// write could miss one that is short enough to wait out.
+func checkDeadlineBeginsAfterPause(t *testing.T, write func(r *rig, pause func())) {
+	connecting := host.Clock()
+	r := newRig(t, ample, 2*ample) // so an attempt has the request's deadline
+
+	// The gateway may underestimate a node's clock by the round trip that has measured it, and the time of a request's
+	// arrival by a tick of the kernel.
+	maxError := time.Duration(host.Clock()-connecting) + brief/4
+	resumed := make(chan int64, 1)
+	write(r, func() {
+		time.Sleep(maxError + brief)
+		resumed <- host.Clock()
+	})
+
+	began := writesSeen(r)[0].Deadline - fake.ClockOffset - int64(ample)
+	if early := time.Duration(<-resumed - began); early > maxError {
+		t.Errorf("the deadline began %v before the pause ended", early)
+	}
 }
 
 func TestInvalidQueries(t *testing.T) {

@@ -42,7 +42,7 @@ func (r *rig) readFeed(query string) (lines []api.FeedLine) {
 // followFeed opens an endless feed, and returns a function that reads up to the next line that matches.
 func (r *rig) followFeed(query string) func(func(api.FeedLine) bool) api.FeedLine {
 	r.T.Helper()
-	response, err := (&http.Client{Timeout: fake.MaxWait}).Get(r.URL + api.FeedPath + "?follow=true&" + query)
+	response, err := http.Get(r.URL + api.FeedPath + "?follow=true&" + query)
 	if err != nil || response.StatusCode != 200 {
 		r.T.Fatalf("open the feed: %v, %v", response, err)
 	}
@@ -51,11 +51,17 @@ func (r *rig) followFeed(query string) func(func(api.FeedLine) bool) api.FeedLin
 	in := bufio.NewReader(response.Body)
 	return func(matches func(api.FeedLine) bool) api.FeedLine {
 		r.T.Helper()
+		giveUp := time.AfterFunc(fake.MaxWait, func() { response.Body.Close() })
+		defer giveUp.Stop()
+
 		for {
 			text, err := in.ReadBytes('\n')
 			line, malformed := api.DecodeFeedLine(text)
 			if err != nil || malformed != nil {
 				r.T.Fatalf("read the feed: %v, %v", err, malformed)
+			}
+			if line.Op == api.OpCopy { // a large copy may take long, but unlike heartbeats, it ends
+				giveUp.Reset(fake.MaxWait)
 			}
 			if matches(line) {
 				return line

@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -189,9 +188,7 @@ func TestListsAreBounded(t *testing.T) {
 		}
 
 		<-r.service.slots[router.CostPage]
-		if got := r.Do("GET", "/api/user", ""); got.Status != 200 {
-			return fmt.Errorf("with a free slot: got %d %s", got.Status, got.Body)
-		}
+		r.unhurried().Must(200, "GET", "/api/user", "")
 		return nil
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 
@@ -164,19 +163,14 @@ func TestIDsWithoutAuthenticationAreAsReleased(t *testing.T) {
 
 func TestWaitForAKeyIsNotPartOfTheDeadline(t *testing.T) {
 	t.Parallel()
-	withEnoughTime(t, func(deadline time.Duration) error {
-		r := newRig(t, deadline, deadline/2)
+	checkDeadlineBeginsAfterPause(t, func(r *rig, pause func()) {
 		lookup := openLookup(t, r)
-
 		gateway := withLookup(t, r, func(sent string) (auth.Token, error) {
-			time.Sleep(deadline)
+			pause()
 			token, err := lookup(sent)
 			token.Waited = true
 			return token, err
 		})
-		if got := gateway.Do("POST", "/api/user/", ada, "Authorization", "Bearer shop"); got.Status != 201 {
-			return fmt.Errorf("got %d %s", got.Status, got.Body)
-		}
-		return nil
+		gateway.Must(201, "POST", "/api/user/", ada, "Authorization", "Bearer shop")
 	})
 }

@@ -2,7 +2,6 @@ package rest
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -145,55 +144,48 @@ func TestWalkContinuesAfterDeletedUser(t *testing.T) {
 	}
 }
 
-// countAndListAll checks that a count and a list find every user, and returns how many nodes the count has touched. It
-// returns an error if either request gets 503.
-func (r *rig) countAndListAll() (touched int, err error) {
+// countAndListAll checks that a count and a list find every user, and returns how many nodes the count has touched.
+func (r *rig) countAndListAll() (touched int) {
 	r.T.Helper()
 	const path = "/api/user?limit=1000"
-	count, list := r.Do("GET", "/api/user/count", ""), r.Do("GET", path, "")
-	if err := errors.Join(unavailable(count), unavailable(list)); err != nil {
-		return 0, err
-	}
+	count, list := r.Must(200, "GET", "/api/user/count", ""), r.Must(200, "GET", path, "")
 
 	want := r.everyone()
-	if count.Status != 200 || count.Body != fmt.Sprintf("{\"count\":%d}\n", len(want)) {
-		r.T.Errorf("got %d %s, want a count of %d", count.Status, count.Body, len(want))
+	if count.Body != fmt.Sprintf("{\"count\":%d}\n", len(want)) {
+		r.T.Errorf("got %s, want a count of %d", count.Body, len(want))
 	}
-	if ids, _, _ := r.parsePage(path, list); list.Status != 200 || !slices.Equal(ids, want) {
-		r.T.Errorf("got %d with %d users, want %d users", list.Status, len(ids), len(want))
+	if ids, _, _ := r.parsePage(path, list); !slices.Equal(ids, want) {
+		r.T.Errorf("got %d users, want %d", len(ids), len(want))
 	}
 	touched, _ = strconv.Atoi(count.Header.Get("Tandem-Nodes-Touched"))
-	return touched, nil
+	return touched
 }
 
-// TestOneNodeDown checks that count and list find every user on the two remaining nodes, and that an unresponsive node
-// costs at most a third of the deadline.
+// TestOneNodeDown checks that count and list find every user on the two remaining nodes. An unresponsive node costs a
+// third of the deadline, and the others then get a third of the rest.
 func TestOneNodeDown(t *testing.T) {
 	t.Parallel()
 	for i := range 3 {
-		for _, how := range []string{"gone", "silent", "refuses"} {
+		for how, deadline := range map[string]time.Duration{"gone": generous, "refuses": generous, "silent": ample} {
 			t.Run(fmt.Sprintf("db-%d %s", i, how), func(t *testing.T) {
-				withEnoughTime(t, func(deadline time.Duration) error {
-					r := newRig(t, deadline, 50*time.Millisecond)
-					r.store.Fill(200)
-					switch how {
-					case "gone":
-						r.nodes[i].Stop()
-						r.await(i, false)
-					case "silent":
-						r.nodes[i].SetHook(staySilent)
-					case "refuses":
-						r.nodes[i].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
-							return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "not now"}
-						})
-					}
+				t.Parallel()
+				r := newRig(t, deadline, 50*time.Millisecond)
+				r.store.Fill(200)
+				switch how {
+				case "gone":
+					r.nodes[i].Stop()
+					r.await(i, false)
+				case "silent":
+					r.nodes[i].SetHook(staySilent)
+				case "refuses":
+					r.nodes[i].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
+						return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Unavailable, Text: "not now"}
+					})
+				}
 
-					touched, err := r.countAndListAll()
-					if err == nil && touched != 1 && touched != 2 {
-						t.Errorf("%d nodes touched", touched)
-					}
-					return err
-				})
+				if touched := r.countAndListAll(); touched != 1 && touched != 2 {
+					t.Errorf("%d nodes touched", touched)
+				}
 			})
 		}
 	}

@@ -18,6 +18,9 @@ const ada = `{"id":"13AE742","name":"Ada","email":"ada@example.org","group":7}`
 // ample is a timeout that these tests never reach.
 const ample = 20 * time.Second
 
+// generous replaces ample where the gateway divides the deadline among its attempts, or has much work to do.
+const generous = 2 * time.Minute
+
 // brief is a deadline that a test waits out. If anything must happen before it, use withEnoughTime.
 const brief = time.Second
 

@@ -94,6 +94,7 @@ func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool, m
 
 // withEnoughTime runs a test that waits out a deadline, before which something must have happened. That takes
 // milliseconds, so the deadline leaves room for a very busy machine. The test's error says what has not happened.
+// Requests that must succeed must not depend on that; send them through rig.unhurried.
 func withEnoughTime(t *testing.T, test func(deadline time.Duration) error) {
 	t.Helper()
 	const deadline = 3 * time.Second
@@ -162,6 +163,16 @@ func (r *rig) another(c router.Config, members []proc.Member) *rig {
 		metrics.ForRouter(m), w.Log)
 	other.service = &w
 	r.T.Cleanup(func() { router.Stop(w.Router) })
+
+	return &other
+}
+
+// unhurried returns a second gateway whose deadline is generous. It shares the first one's connections and limits.
+func (r *rig) unhurried() *rig {
+	other, service, links := *r, *r.service, *r.service.Router
+	service.Config.Deadline, links.Config.Deadline = generous, generous
+	other.service, service.Router = &service, &links
+	other.URL = "http://" + serveHandler(r.T, Routes(&service), !*byLibrary)
 
 	return &other
 }

@@ -166,22 +166,29 @@ func testBothReplicasDown(t *testing.T, how string, deadline time.Duration) erro
 // TestUnresponsiveNodeGetsFewAttempts checks that a request has at most two attempts in flight at a node.
 func TestUnresponsiveNodeGetsFewAttempts(t *testing.T) {
 	t.Parallel()
-	withEnoughTime(t, func(deadline time.Duration) error {
-		r := newRig(t, deadline, 20*time.Millisecond)
-		id := r.idLedBy(1, "v")
-		leader, _ := r.replicas(id)
-		leader.SetHook(staySilent) // it still responds to pings, so its connections stay open
+	hasty := newRig(t, brief, 20*time.Millisecond)
+	r := hasty.unhurried()
+	id := r.idLedBy(1, "v")
+	leader, backup := r.replicas(id)
+	leader.SetHook(staySilent) // it still responds to pings, so its connections stay open
 
-		r.Must(503, "GET", "/api/user/"+id, "")
-		n := len(leader.Requests())
-		if n > router.MaxAttemptsPerNode {
-			t.Errorf("it was asked %d times", n)
-		}
-		if n < router.MaxAttemptsPerNode {
-			return fmt.Errorf("it was asked only %d times", n)
-		}
-		return nil
+	ended := make(chan int, 1)
+	go func() { ended <- r.Do("GET", "/api/user/"+id, "").Status }()
+
+	// The replicas take turns, so the backup's requests show how often the leader could have been asked.
+	const turns = 5 * router.MaxAttemptsPerNode
+	hasHadTurns := fake.Eventually(func() bool {
+		return len(backup.Requests()) >= turns && len(leader.Requests()) >= router.MaxAttemptsPerNode
 	})
+	if n := len(leader.Requests()); !hasHadTurns || n != router.MaxAttemptsPerNode {
+		t.Fatalf("it was asked %d times, and the backup %d times", n, len(backup.Requests()))
+	}
+	hasty.Must(503, "GET", "/api/user/"+id, "")
+
+	r.store.SetViews(fake.Without(1))
+	if status := <-ended; status != 404 {
+		t.Errorf("got %d once the backup has taken over, want 404", status)
+	}
 }
 
 // TestEarlierAttemptsOutcomeCounts delivers the outcome of an abandoned attempt while the gateway waits for the other
@@ -232,7 +239,7 @@ func TestStaleAndForeignViewsAreIgnored(t *testing.T) {
 // TestAFloodOfViewsBlocksNobody has all nodes send a stream of view changes while requests are being served.
 func TestAFloodOfViewsBlocksNobody(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, ample, ample/4)
+	r := newRig(t, generous, generous/4) // a response may queue behind the whole flood
 	r.store.Fill(20)
 	ended := make(chan []wire.View, len(r.nodes))
 	for i, n := range r.nodes {
