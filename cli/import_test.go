@@ -130,23 +130,25 @@ func TestImportResumes(t *testing.T) {
 	}
 }
 
-// lossyProxy returns the URL of a proxy that forwards requests, and numbers all but counts. lost lists those
-// whose responses the proxy replaces with a 503.
-func (r *rig) lossyProxy(requests *atomic.Int64, lost ...int64) string {
+// lossyProxy returns the URL of a proxy that replaces the first successful response for each path with a 503. It also
+// returns how many successful responses each has had.
+func (r *rig) lossyProxy(paths ...string) (string, []atomic.Int64) {
+	responses := make([]atomic.Int64, len(paths))
 	target, err := url.Parse(r.URL)
 	if err != nil {
 		r.T.Fatal(err)
 	}
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	proxy.ModifyResponse = func(response *http.Response) error {
-		if response.Request.URL.Path != "/api/user/count" && slices.Contains(lost, requests.Add(1)) {
+		i := slices.Index(paths, response.Request.URL.Path)
+		if i >= 0 && response.StatusCode == http.StatusOK && responses[i].Add(1) == 1 {
 			response.StatusCode = http.StatusServiceUnavailable
 		}
 		return nil
 	}
 	server := httptest.NewServer(proxy)
 	r.T.Cleanup(server.Close)
-	return server.URL
+	return server.URL, responses
 }
 
 // After a lost response, the retry gets 409 for the users that the first attempt created. Those count as created, but
@@ -155,8 +157,6 @@ func TestImportDetectsConflictAfterLostResponse(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user/", ada)
-	requests := atomic.Int64{}
-	proxy := r.lossyProxy(&requests, 1, 3) // lose the responses to the first batch and the first user lookup
 	text := strings.Replace(ada, "7}", "8}", 1) + "\n" + strings.Replace(ada, "13AE742", "b", 1)
 	for _, k := range []struct {
 		policy, output string
@@ -166,7 +166,7 @@ func TestImportDetectsConflictAfterLostResponse(t *testing.T) {
 		// with skip, a user that the lost attempt created counts as skipped too
 		{"skip", "0 created, 0 changed, 2 skipped, 0 rejected", 0},
 	} {
-		requests.Store(0)
+		proxy, _ := r.lossyProxy("/api/user/batch", "/admin/private", "/api/user")
 		code, output, rejected := r.runImport(text, "--gateway", proxy, "--on-conflict", k.policy)
 		if code != k.code || !strings.Contains(output, k.output) || code != 0 && !strings.HasPrefix(rejected, `{"line":1,"status":409`) {
 			t.Errorf("%s: %d %s%s", k.policy, code, output, rejected)
@@ -178,10 +178,11 @@ func TestImportDetectsConflictAfterLostResponse(t *testing.T) {
 // A user without an id is imported once, even if the response to the create was lost.
 func TestAUserWithoutAnIDIsImportedOnce(t *testing.T) {
 	t.Parallel()
-	r, requests := newRig(t, ample, ample/2), atomic.Int64{}
+	r := newRig(t, ample, ample/2)
+	proxy, batches := r.lossyProxy("/api/user/batch")
 	text := `{"name":"n","email":"e","group":1}` + "\n" + `{"id":"given","name":"n","email":"e","group":1}`
-	code, output, rejected := r.runImport(text, "--gateway", r.lossyProxy(&requests, 1))
-	if code != 0 || !strings.Contains(output, "2 created") || requests.Load() < 2 {
+	code, output, rejected := r.runImport(text, "--gateway", proxy)
+	if code != 0 || !strings.Contains(output, "2 created") || batches[0].Load() < 2 {
 		t.Errorf("%d %s%s", code, output, rejected)
 	}
 	if count := r.Must(200, "GET", "/api/user/count", "").Body; count != "{\"count\":2}\n" {

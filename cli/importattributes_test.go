@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/go-json-experiment/json"
@@ -99,14 +98,15 @@ func TestImportWhereReplaceIsMissing(t *testing.T) {
 // After a lost response, only a user with the same attributes and the same creation time counts as created.
 func TestKeepCreatedNeverOverwrites(t *testing.T) {
 	t.Parallel()
-	r, requests := newRig(t, ample, ample), atomic.Int64{}
+	r := newRig(t, ample, ample)
+	proxy, _ := r.lossyProxy("/api/user/batch")
 	r.store.Put(wire.Record{ID: "taken", Name: "n", Email: "e", Attributes: `{"k":"é"}`, Created: 1000})
 
 	line := `{"id":"ID","name":"n","email":"e","group":0,"attributes":{ "k": "\u00e9" },` +
 		`"meta":{"created":"2020-01-01T01:00:00+01:00"}}` + "\n"
 	text := strings.Replace(line, "ID", "taken", 1) + strings.Replace(line, "ID", "free", 1)
 
-	_, output, rejected := r.runImport(text, "--keep-created", "--gateway", r.lossyProxy(&requests, 1))
+	_, output, rejected := r.runImport(text, "--keep-created", "--gateway", proxy)
 	if !strings.Contains(output, "1 created, 0 changed, 0 skipped, 1 rejected") ||
 		!strings.HasPrefix(rejected, `{"line":1,"status":409,"code":"exists","reason":"user taken already exists"`) {
 		t.Errorf("%s%s", output, rejected)

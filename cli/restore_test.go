@@ -148,10 +148,13 @@ func TestRefusedTokenExitsWith1(t *testing.T) {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 	}))
-	defer gateway.Close()
+	t.Cleanup(gateway.Close)
 
 	for _, command := range [][]string{{"restore", f.dir}, {"backup", t.TempDir()}, {"changes"}} {
-		expectRun(t, 1, "a token with a sufficient role", append(command, "--gateway", gateway.URL)...)
+		t.Run(command[0], func(t *testing.T) {
+			t.Parallel() // a command keeps trying for a while before it gives up
+			expectRun(t, 1, "a token with a sufficient role", append(command, "--gateway", gateway.URL)...)
+		})
 	}
 }
 

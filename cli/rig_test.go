@@ -35,11 +35,11 @@ func newRig(t *testing.T, deadline, try time.Duration) *rig {
 	log, m := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: deadline}, m)
 	nodes := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 2, Deadline: deadline, Try: try,
-		Silence: ample, SendTimeout: ample, SlowRequest: time.Hour}, members, store.Layout, certs.Source{},
-		admission.ForRouter(gate), metrics.ForRouter(m), log)
+		Silence: ample, DialTimeout: ample, SendTimeout: ample, SlowRequest: time.Hour}, members, store.Layout,
+		certs.Source{}, admission.ForRouter(gate), metrics.ForRouter(m), log)
 	service := rest.Start(rest.Service{
-		Config: rest.Config{Deadline: deadline, SlowRequest: time.Hour, Lists: 32, UnreadMB: 64, SlowKB: 1024,
-			Scans: 2, ScanDeadline: ample},
+		Config: rest.Config{Deadline: deadline, SlowRequest: time.Hour, Lists: 32, UnreadMB: 64, SlowKB: 1,
+			Scans: 32, ScanDeadline: time.Hour},
 		Router: nodes, Gate: gate, Metrics: m, Log: log})
 
 	handler, stopping := rest.Routes(service), make(chan struct{})
