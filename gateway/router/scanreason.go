@@ -146,8 +146,8 @@ func scanReason(q *search.Query, failure error, needs *neededIndexes) api.ScanRe
 			"write the condition as a filter"
 	default:
 		code = api.ScanNotIndexable
-		detail = "no index can serve it; none serves words, !=, NOT, ends_with, a field that ignores case, a range or " +
-			"an order of id, email or group, or a key with a space or a dot"
+		detail = "no index can serve it; none serves words, !=, NOT, ends_with, a field that ignores case, a range, " +
+			"prefix or order of id, email or group, or a key with a space or a dot"
 	}
 
 	return api.ScanReason{Code: code, Detail: detail}
