@@ -17,9 +17,9 @@ func TestOnlyReplicaLoopsUseColumnFamilies(t *testing.T) {
 	allowed := map[string][]string{
 		"store.OpenScan": {"startup/replicas.go", "replicas/effects.go", "replicas/scan.go", "offline/acceptloss.go",
 			"replicas/witness.go", "replicas/readback.go", "offline/export.go"},
-		"store.OpenRawScan": {"replicas/scan.go"},
-		"store.CachedUser":  {"replicas/replica.go"},
-		"store.GetUser":     {"replicas/fetch.go"},
+		"store.Raw(":       {"replicas/scan.go"},
+		"store.CachedUser": {"replicas/replica.go"},
+		"store.GetUser":    {"replicas/fetch.go"},
 		"store.ReadLeftover": {"offline/leftover.go", "offline/export.go", "offline/copies.go", "status/copies.go",
 			"disk/familychange.go"},
 		"store.ReadEnd": {"disk/familychange.go"},

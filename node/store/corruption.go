@@ -31,7 +31,7 @@ func IsCorruption(err error) bool {
 //
 // Its iterator ignores range deletions. In RocksDB 7.8, an iterator that applies range deletions mishandles a file that
 // cannot be opened: it either drops the error and continues, or frees an invalid pointer when it is closed. So the
-// shards returned here must only be read with range deletions ignored, as OpenRawScan does.
+// shards returned here must only be read with range deletions ignored, as the scans of Raw do.
 func UnreadableShards(db DB) (map[int]string, error) {
 	reasons := map[int]string{}
 	var diskErr error

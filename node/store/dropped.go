@@ -65,7 +65,7 @@ func SetCopyAside(db DB, s int, kind replica.AsideKind, end shard.Position) (str
 
 // ReadEnd returns the position of the last write of a corrupt replica or suffix, or zero if that cannot be read.
 func ReadEnd(db DB, s int) shard.Position {
-	scan := OpenRawScan(db, s) // any other scan is unsafe; see UnreadableShards
+	scan := OpenScan(Raw(db), s) // any other scan is unsafe; see UnreadableShards
 	defer CloseScan(scan)
 
 	var meta Meta

@@ -125,7 +125,7 @@ func TestShardWithoutAFamilyReadsAsEmpty(t *testing.T) {
 
 	value, getErr := GetUser(db, 0, garbageKey(1))
 	cached, known := CachedUser(db, 0, garbageKey(1))
-	scanned, scanErr := GetFrom(OpenRawScan(db, 0), garbageKey(1))
+	scanned, scanErr := GetFrom(OpenScan(Raw(db), 0), garbageKey(1))
 	stamp, stampErr := SnapshotTime(db, 0)
 	erased, eraseErr := EraseWindow(db, 0, 1)
 	garbage, garbageErr := GarbageOf(db, 0, 0)

@@ -106,7 +106,7 @@ func WithoutIndexes(p Part, family uint32, indexes index.Set) Part {
 	return p
 }
 
-// GroupCount returns the number of users that the group index has for a group. The scan must not be from OpenRawScan.
+// GroupCount returns the number of users that the group index has for a group. The scan must not be of a Raw store.
 func GroupCount(scan Scan, group int64) (uint64, error) {
 	if scan.all == nil {
 		return 0, nil

@@ -104,8 +104,8 @@ func TestAWalkCrossesNoDeletedKeysBeyondItsEnd(t *testing.T) {
 	counters := grocksdb.NewPerfContext()
 	defer counters.Destroy()
 
-	for _, open := range []func(DB, int) Scan{OpenScan, OpenRawScan} {
-		scan := open(db, 0)
+	for _, db := range []DB{db, Raw(db)} {
+		scan := OpenScan(db, 0)
 		for name, c := range map[string]struct {
 			read    func()
 			crosses bool
