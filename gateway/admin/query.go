@@ -60,12 +60,6 @@ func hurried(cluster Cluster, nodes []router.Node) Cluster {
 	return cluster
 }
 
-// slackOf returns how much to lengthen the timeouts of an exchange: by what the slowest node needs, and by any time
-// that the router's owner has granted for connecting. A gateway grants none.
-func slackOf(cluster Cluster) time.Duration {
-	return router.Slack(cluster.Router.Views.Load().Nodes) + cluster.Router.Config.DialTimeout
-}
-
 // allow returns how long a step of an exchange may take, given its timeout on quiet machines and the slack of the
 // slowest node.
 func allow(cluster Cluster, timeout, slack time.Duration) time.Duration {
@@ -108,7 +102,8 @@ func askEach[T any](slots []shard.Slot, ask func(shard.Slot) T) []T {
 // listConstraints by a release that lacks it, which leaves the list empty.
 func exchange(cluster Cluster, route peer.Route, timeout time.Duration, commands []string, responses ...any) (
 	int, error) {
-	slack := slackOf(cluster)
+	// The router's owner may have granted more time for connecting. A gateway grants none.
+	slack := router.Slack(cluster.Router.Views.Load().Nodes) + cluster.Router.Config.DialTimeout
 	conn := peer.Reach(route.Names, allow(cluster, min(timeout, surveyTimeout), slack), route.Name, cluster.Certs)
 	if conn.Err != nil {
 		return 0, fmt.Errorf("%w: %w", errNotSent, conn.Err)
