@@ -32,7 +32,10 @@ func (s service) beginReset(ctx context.Context, email string) (token, address s
 		if s.find(private.reset, token) >= 0 { // our own write
 			return client.Patch{}, nil
 		}
-		isRecent := func(g grant) bool { return time.Since(g.expiry().Add(-resetLife)).Abs() < resetPause }
+		isRecent := func(g grant) bool {
+			issued := g.expiry().Add(-resetLife)
+			return time.Since(issued).Abs() < resetPause
+		}
 		if slices.ContainsFunc(private.reset, isRecent) {
 			return client.Patch{}, errTooSoon
 		}
@@ -64,7 +67,8 @@ func (s service) finishReset(ctx context.Context, token, password string) error 
 			return client.Patch{}, errToken
 		case hash == "":
 			var err error
-			if hash, err = hashPassword(ctx, password); err != nil {
+			hash, err = hashPassword(ctx, password)
+			if err != nil {
 				return client.Patch{}, err
 			}
 		}

@@ -81,7 +81,8 @@ func decode(user client.User) (account, secrets) {
 	}
 
 	now := time.Now()
-	private.credentials = sha256Text(user.Email + "\n" + private.password)[:12]
+	sum := sha256.Sum256([]byte(user.Email + "\n" + private.password))
+	private.credentials = base64.URLEncoding.EncodeToString(sum[:])[:12]
 	hasEnded := func(g grant) bool { return !now.Before(g.expiry()) || g[2] != private.credentials }
 	private.sessions = slices.DeleteFunc(private.sessions, hasEnded)
 	private.reset = slices.DeleteFunc(private.reset, hasEnded)
@@ -108,11 +109,9 @@ func ownerOf(token string) string {
 }
 
 // digest returns what is stored of a token, so that a leaked backup logs nobody in.
-func (s service) digest(token string) string { return sha256Text(s.era + ":" + token)[:22] }
-
-func sha256Text(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return base64.URLEncoding.EncodeToString(sum[:])
+func (s service) digest(token string) string {
+	sum := sha256.Sum256([]byte(s.era + ":" + token))
+	return base64.URLEncoding.EncodeToString(sum[:])[:22]
 }
 
 func (s service) newGrant(private secrets, token string, life time.Duration) grant {
