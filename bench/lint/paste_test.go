@@ -138,7 +138,11 @@ func TestPasteFindsProblems(t *testing.T) {
 		`[ "$a" != ${b#*/} ] && echo $! $? $((2 * 3)) ${m}:h $m:80 --status=1 ./tandem_*.deb`: "",
 	} {
 		got := pasteProblems(commands)
-		if want == "" && got != nil || want != "" && (len(got) != 1 || !strings.Contains(got[0], want)) {
+		isRight := got == nil
+		if want != "" {
+			isRight = len(got) == 1 && strings.Contains(got[0], want)
+		}
+		if !isRight {
 			t.Errorf("%s: got %q, want %q", commands, got, want)
 		}
 	}

@@ -33,7 +33,7 @@ func main() {
 	if flag.NArg() > 0 {
 		log.Fatalf("unexpected argument %q; give the gateway's URL with --gateway", flag.Arg(0))
 	}
-	if !strings.Contains(*gateway, "://") && os.Getenv("TANDEM_CA") == "" { // whoever names a CA expects TLS
+	if !strings.Contains(*gateway, "://") && os.Getenv("TANDEM_CA") == "" { // a CA implies TLS
 		*gateway = "http://" + *gateway
 	}
 
