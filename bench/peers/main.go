@@ -1,5 +1,5 @@
-// Peers compares Tandem's throughput and failover with those of PostgreSQL, etcd and NATS. Run it with "make compare";
-// docs/bench.md describes the method.
+// Peers compares Tandem with PostgreSQL, etcd and NATS: their throughput, and their service beside a dead or a sick node.
+// Run it with "make compare"; docs/internals/testing.md describes the method.
 //
 // It is a separate module, so that the peers' dependencies stay out of Tandem's go.mod. etcd and NATS are
 // built from the tool directives in this module's go.mod. It imports no Tandem package, because Tandem's newer
@@ -44,8 +44,8 @@ const (
 )
 
 type flags struct {
-	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and like postgres takes part only in the throughput. etcd-fast has a shorter election timeout, and takes part only in the failover. nats-cas updates by a get and a conditional put, and takes part only in the updates. With postgres or --other, sign-ups with a unique email are measured too." enum:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats,nats-cas" default:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats,nats-cas"`
-	Only    string   `help:"Run only one part: throughput or failover." enum:",throughput,failover" default:"" placeholder:"PART"`
+	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and like postgres takes part only in the throughput. etcd-fast has a shorter election timeout, and takes no part in the throughput. nats-cas updates by a get and a conditional put, and takes part only in the updates. With postgres or --other, sign-ups with a unique email are measured too." enum:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats,nats-cas" default:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats,nats-cas"`
+	Only    string   `help:"Run only one part: throughput, failover or sickness." enum:",throughput,failover,sickness" default:"" placeholder:"PART"`
 	Strict  bool     `help:"Also fail if a target for the throughput or the memory is missed."`
 
 	Rounds   int           `help:"Number of throughput rounds." default:"5"`
@@ -53,7 +53,7 @@ type flags struct {
 	Callers  []int         `help:"Numbers of concurrent callers, each with one request in flight. Each number gets its own rounds." default:"64,256"`
 	Users    int           `help:"Number of users that are updated and read." default:"20000"`
 	Accounts bool          `help:"Use realistic accounts of about 720 bytes, which do not compress well."`
-	Trials   int           `help:"Number of failover trials for each fault." default:"3"`
+	Trials   int           `help:"Number of trials for each fault and each sickness." default:"3"`
 
 	ReadDuration time.Duration `help:"How long reads are measured instead. Unlike writes, they need no time for compactions." placeholder:"DURATION"`
 
@@ -127,7 +127,7 @@ func compare(ctx context.Context, f flags) error {
 		known = append(known, system.Other(system.DirectTandem(f.Other, f.PeersBin)))
 	}
 	for _, s := range known {
-		if (s.FailoverOnly && f.Only == "throughput") || (s.ThroughputOnly && f.Only == "failover") {
+		if (s.FailoverOnly && f.Only == "throughput") || (s.ThroughputOnly && !includes(f, "throughput")) {
 			continue
 		}
 
@@ -152,18 +152,20 @@ func compare(ctx context.Context, f flags) error {
 	}
 
 	var trials []measure.Trial
+	var sick []measure.SickTrial
 	var err error
-	if f.Only != "throughput" {
-		trials, err = runTrials(ctx, p, f.Trials)
+	if includes(f, "failover") {
+		trials, err = runTrials(ctx, p, f.Trials, []string{measure.Kill, measure.Pause}, measure.Failover)
 	}
-	if err != nil && len(samples) == 0 {
+	if includes(f, "sickness") && err == nil {
+		sick, err = runTrials(ctx, p, f.Trials, measure.Sicknesses, measure.Sick)
+	}
+	if err != nil && len(samples)+len(trials) == 0 { // otherwise, still report the parts that have finished
 		return err
-	}
-	if err != nil { // drop the incomplete failover trials, but still report the finished throughput rounds
-		trials = nil
 	}
 
 	r := measure.NewReport(setup, samples, trials)
+	r.SickTrials = sick
 	if err := errors.Join(err, publish(r, f.Out)); err != nil {
 		return err
 	}
@@ -176,10 +178,12 @@ func compare(ctx context.Context, f flags) error {
 	return nil
 }
 
+func includes(f flags, part string) bool { return f.Only == "" || f.Only == part }
+
 // loadsOf returns the loads of the throughput rounds. Sign-ups need a rival that has unique emails too, and accounts,
 // because small users share one email.
 func loadsOf(f flags) []measure.Load {
-	if f.Only == "failover" {
+	if !includes(f, "throughput") {
 		return nil
 	}
 

@@ -69,29 +69,28 @@ func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]lo
 	return all, nil
 }
 
-// runTrials applies each fault to every system several times.
-func runTrials(ctx context.Context, p plan, trials int) ([]measure.Trial, error) {
-	faults := []string{measure.Kill, measure.Pause}
+// runTrials tries each fault on every system several times.
+func runTrials[Fault, Trial any](ctx context.Context, p plan, times int, faults []Fault,
+	try func(ctx context.Context, name string, c system.Electing, f Fault) (Trial, error),
+) ([]Trial, error) {
 	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool { return s.ThroughputOnly })
 
-	var all []measure.Trial
-	for n := range trials * len(faults) {
+	var all []Trial
+	for n := range times * len(faults) {
 		number, fault := n/len(faults)+1, faults[n%len(faults)]
 
 		for _, s := range rotate(systems, n) {
-			var trial measure.Trial
+			var trial Trial
 			err := withCluster(ctx, s, p.Site, allowance, func(ctx context.Context, c system.Cluster, _ string) (err error) {
-				trial, err = measure.Failover(ctx, c.(system.Electing), fault)
+				trial, err = try(ctx, s.Name, c.(system.Electing), fault)
 				return err
 			})
 			if err != nil {
-				return all, fmt.Errorf("%s, %s %d: %w", s.Name, fault, number, err)
+				return nil, fmt.Errorf("%s, %v %d: %w", s.Name, fault, number, err)
 			}
 
-			trial.System = s.Name
 			all = append(all, trial)
-			fmt.Fprintf(p.Progress, "%s %d of %d, %s: %.0f ms without writes, %.0f ms without reads\n",
-				fault, number, trials, s.Name, trial.WriteGap, trial.ReadGap)
+			fmt.Fprintf(p.Progress, "%v %d of %d, %s: %v\n", fault, number, times, s.Name, trial)
 		}
 	}
 	return all, nil

@@ -1,14 +1,12 @@
 package measure
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"syscall"
 	"time"
 
-	"tandem/bench/peers/loop"
 	"tandem/bench/peers/system"
 )
 
@@ -19,11 +17,6 @@ const (
 )
 
 const (
-	// probeInterval is the time between probes, the requests that test availability. Probes do not wait for each other,
-	// so the measured outage ends when the store can serve again, regardless of a client's timeouts and back-off.
-	probeInterval = 5 * time.Millisecond
-	probeTimeout  = 250 * time.Millisecond
-
 	// A store counts as steady once it has served both writes and reads for steadyFor, with every gap between successes
 	// shorter than probeTimeout.
 	steadyFor = 1200 * time.Millisecond
@@ -43,11 +36,8 @@ type Trial struct {
 	ReadGap  float64 `json:"readGapMs"`
 }
 
-// outcome is the result of a probe (a write or a read) that got a response.
-type outcome struct {
-	write bool
-	at    time.Time
-	wrong error // set if a read returned a value that was never written
+func (t Trial) String() string {
+	return fmt.Sprintf("%.0f ms without writes, %.0f ms without reads", t.WriteGap, t.ReadGap)
 }
 
 // history has the times of the successful probes.
@@ -55,35 +45,26 @@ type history struct{ writes, reads []time.Time }
 
 // Failover measures one failover. It keeps writing and reading one user of an empty cluster, kills or pauses the
 // leader, and waits until the store is steady again (see steadyFor).
-func Failover(ctx context.Context, c system.Electing, fault string) (Trial, error) {
+func Failover(ctx context.Context, name string, c system.Electing, fault string) (Trial, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	endpoints, err := c.Endpoints(ctx)
+	endpoints, err := createProbedUser(ctx, c)
 	if err != nil {
-		return Trial{}, fmt.Errorf("connect: %w", err)
-	}
-	user := loop.SmallUser(0, 0)
-	if err := endpoints[0].Create(ctx, user.ID, loop.AppendJSON(nil, user)); err != nil {
-		return Trial{}, fmt.Errorf("create the user: %w", err)
+		return Trial{}, err
 	}
 
 	outcomes := make(chan outcome, 1024)
-	go startProbes(ctx, endpoints, user.ID, outcomes)
+	go startProbes(ctx, endpoints, outcomes)
 
 	h, err := awaitSteady(ctx, history{}, outcomes, time.Now().Add(rand.N(maxJitter)))
 	if err != nil {
 		return Trial{}, fmt.Errorf("before the fault: %w", err)
 	}
 
-	// Retry, because Leader fails while a replica is behind, which can happen briefly under load.
-	var leader int
-	err = system.Await(ctx, nil, func(ctx context.Context) (err error) {
-		leader, err = c.Leader(ctx)
-		return err
-	})
+	leader, err := findLeader(ctx, c)
 	if err != nil {
-		return Trial{}, fmt.Errorf("find the leader: %w", err)
+		return Trial{}, err
 	}
 
 	signal := syscall.SIGKILL
@@ -103,53 +84,7 @@ func Failover(ctx context.Context, c system.Electing, fault string) (Trial, erro
 
 	end := h.last()
 	writeGap, readGap := longestGap(h.writes, struck, end), longestGap(h.reads, struck, end)
-	return Trial{Fault: fault, WriteGap: milliseconds(writeGap), ReadGap: milliseconds(readGap)}, nil
-}
-
-// startProbes starts a write and a read in every interval, at each endpoint in turn.
-func startProbes(ctx context.Context, endpoints []system.Client, key string, outcomes chan<- outcome) {
-	ticker := time.NewTicker(probeInterval)
-	defer ticker.Stop()
-
-	for n := 1; ; n++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			endpoint := endpoints[n%len(endpoints)]
-			value := loop.AppendJSON(nil, loop.SmallUser(0, n))
-			go probe(ctx, endpoint, key, value, true, outcomes)
-			go probe(ctx, endpoint, key, value, false, outcomes)
-		}
-	}
-}
-
-// probe sends one write or read, without retrying. Writes overlap, so a read may return any version of the value.
-func probe(ctx context.Context, c system.Client, key string, value []byte, write bool, outcomes chan<- outcome) {
-	attempt, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-
-	got := value
-	var err error
-	if write {
-		err = c.Update(attempt, key, value)
-	} else {
-		got, err = c.Read(attempt, key)
-	}
-	if err != nil {
-		return
-	}
-
-	o := outcome{write: write, at: time.Now()}
-	beforeVersion := value[:bytes.LastIndexByte(value, ':')]
-	if len(got) != len(value) || !bytes.HasPrefix(got, beforeVersion) {
-		o.wrong = fmt.Errorf("a read returned %s, expected a version of the user %s", got, value)
-	}
-
-	select {
-	case outcomes <- o:
-	case <-ctx.Done():
-	}
+	return Trial{System: name, Fault: fault, WriteGap: milliseconds(writeGap), ReadGap: milliseconds(readGap)}, nil
 }
 
 // awaitSteady adds outcomes to a history until the store has been steady (see steadyFor) for a period that began after
@@ -167,6 +102,8 @@ func awaitSteady(ctx context.Context, h history, outcomes <-chan outcome, since 
 			switch {
 			case o.wrong != nil:
 				return h, o.wrong
+			case o.failed:
+				continue
 			case o.write:
 				h.writes = append(h.writes, o.at)
 			default:

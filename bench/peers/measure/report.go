@@ -50,6 +50,7 @@ type Report struct {
 	Failover   []FailoverSummary   `json:"failover,omitempty"`
 	Samples    []loop.Sample       `json:"samples,omitempty"`
 	Trials     []Trial             `json:"trials,omitempty"`
+	SickTrials []SickTrial         `json:"sickTrials,omitempty"`
 }
 
 // Spread summarizes the values of several rounds or trials.
@@ -245,6 +246,14 @@ func Text(r Report) string {
 			r.Setup.Trials)
 		writeFailover(w, r.Failover)
 		fmt.Fprintln(w, timeoutsNote)
+	}
+	if len(r.SickTrials) > 0 {
+		fmt.Fprintf(w, "\nSick leader: requests are late unless they succeed within %v; medians of %d × %v\n",
+			probeTimeout, r.Setup.Trials, sickFor)
+		writeSickness(w, r.Setup.Systems, r.SickTrials)
+		for _, s := range Sicknesses {
+			fmt.Fprintf(w, "%s: stopped for %v of every %v\n", s.Name, s.Stopped, s.Stopped+s.Running)
+		}
 	}
 
 	if hasStaleReads(r) {

@@ -161,12 +161,12 @@ func (c etcdCluster) Callers(ctx context.Context, n int) ([]loop.Caller, error) 
 	return CallersOf(slices.Repeat([]Client{etcdCaller{c.members[i]}}, n), false), err
 }
 
-func (c etcdCluster) Endpoints(context.Context) ([]Client, error) {
-	var clients []Client
-	for _, member := range c.members {
-		clients = append(clients, member)
+func (c etcdCluster) Endpoints(context.Context) ([]Endpoint, error) {
+	var endpoints []Endpoint
+	for i, member := range c.members {
+		endpoints = append(endpoints, Endpoint{member, c.pids[i]})
 	}
-	return clients, nil
+	return endpoints, nil
 }
 
 // etcdClient writes with plain puts. A transaction that checks whether the key exists, as Tandem does, would cost more.

@@ -203,16 +203,16 @@ func (c natsCluster) Callers(ctx context.Context, n int) ([]loop.Caller, error) 
 	return CallersOf(slices.Repeat([]Client{shared}, n), false), err
 }
 
-func (c natsCluster) Endpoints(ctx context.Context) ([]Client, error) {
-	var clients []Client
+func (c natsCluster) Endpoints(ctx context.Context) ([]Endpoint, error) {
+	var endpoints []Endpoint
 	for i := range Nodes {
-		endpoint, err := c.open(ctx, i)
+		client, err := c.open(ctx, i)
 		if err != nil {
 			return nil, err
 		}
-		clients = append(clients, endpoint)
+		endpoints = append(endpoints, Endpoint{client, c.pids[i]})
 	}
-	return clients, nil
+	return endpoints, nil
 }
 
 // natsClient creates with plain puts. Checking whether the key exists, as Tandem does, would cost more.

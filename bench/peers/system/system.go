@@ -35,7 +35,7 @@ type System struct {
 	StaleReads   bool // reads are not linearizable
 	FailoverOnly bool // skip the throughput rounds, because only election timing sets it apart from another system
 
-	ThroughputOnly bool // skip the failover trials; otherwise the cluster must be Electing
+	ThroughputOnly bool // skip the trials with faults; otherwise the cluster must be Electing
 	UpdatesOnly    bool // skip reads and creates, because only its updates set it apart from another system
 	UniqueEmails   bool // it supports Site.UniqueEmails
 
@@ -71,7 +71,13 @@ type Electing interface {
 	Leader(ctx context.Context) (int, error)
 
 	// Endpoints returns one client for each process that accepts requests. They allow concurrent requests.
-	Endpoints(ctx context.Context) ([]Client, error)
+	Endpoints(ctx context.Context) ([]Endpoint, error)
+}
+
+// Endpoint is a client that sends all its requests to one process.
+type Endpoint struct {
+	Client
+	PID int
 }
 
 // Client sends requests. A write returns once the store has acknowledged it as durable.

@@ -173,6 +173,6 @@ func (c tandemCluster) Callers(ctx context.Context, n int) ([]loop.Caller, error
 	return CallersOf(clients, true), nil
 }
 
-func (c tandemCluster) Endpoints(ctx context.Context) ([]Client, error) {
-	return []Client{newHTTPEndpoint(ctx, "http://"+c.at.Addr(Nodes)+"/api/user/")}, nil
+func (c tandemCluster) Endpoints(ctx context.Context) ([]Endpoint, error) {
+	return []Endpoint{{newHTTPEndpoint(ctx, "http://"+c.at.Addr(Nodes)+"/api/user/"), c.pids[Nodes]}}, nil
 }
