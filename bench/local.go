@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tandem/bench/rig"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // clusterCommand is "bench cluster": it starts a local cluster.

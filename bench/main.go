@@ -17,7 +17,7 @@ import (
 	"tandem/bench/overload"
 	"tandem/bench/soak"
 	"tandem/bench/target"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/proc"
 )
 

@@ -16,7 +16,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // microCommand is "bench micro": it counts the nodes that each operation touches.

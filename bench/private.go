@@ -13,7 +13,7 @@ import (
 	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // privateCommand is "bench private": it measures what leaving private attributes out costs.

@@ -14,7 +14,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/proc"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli/internal/command"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // devFlags are the flags of "tandem dev". They are not read from the usual TANDEM_* environment variables, because

@@ -9,7 +9,7 @@ import (
 	"tandem/bench/fault"
 	"tandem/bench/load"
 	"tandem/bench/target"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // Each round has 200 requests, and its fault begins at 10 s.

@@ -11,7 +11,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/load"
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 var errNodes = errors.New("cannot query the nodes")

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/proc"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 func TestThrottleTakesTurnsAndEndsReleased(t *testing.T) {

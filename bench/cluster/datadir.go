@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/node/wal/format"
 )
 

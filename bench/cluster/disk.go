@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/host"
 )
 

@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/proc"
 	"tandem/wire/textapi"
 )

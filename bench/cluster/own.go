@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/shell"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 func TestResetDirDeletesOnlyWhatBenchCreated(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/host"
 )
 

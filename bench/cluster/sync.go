@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 var errNotInSync = errors.New("the cluster did not get back in sync")

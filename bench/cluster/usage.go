@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // DiskUsage adds up the blocks that the file system has allocated to the files in directories.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/host"
 )
 

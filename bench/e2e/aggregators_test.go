@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"tandem/gateway/api"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/shard"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/client"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // keepCounting has several callers increment a user each, until the returned function is called. An increment is

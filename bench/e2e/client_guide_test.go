@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"tandem/client"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // TestClientGuide sets up a module outside the checkout as docs/client.md says, and runs the page's program without cgo.

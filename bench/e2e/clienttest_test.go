@@ -11,7 +11,7 @@ import (
 
 	"tandem/client"
 	"tandem/client/clienttest"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 func TestClustersForApplications(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // benchCluster returns the command line of bench cluster for a plan.

@@ -18,7 +18,7 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/cluster"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // runBench runs the bench binary and returns its exit code and output.

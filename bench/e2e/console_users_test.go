@@ -13,7 +13,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/wire"
 )
 

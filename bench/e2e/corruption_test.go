@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/shard"
 )
 

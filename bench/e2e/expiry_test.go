@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tandem/client"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 func TestEveryCertificateWarnsUntilItIsRenewed(t *testing.T) {

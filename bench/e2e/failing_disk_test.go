@@ -13,7 +13,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/fault"
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/shard/readiness"
 )
 

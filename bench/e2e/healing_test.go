@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tandem/bench/cluster"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // TestThreeNodesHealUnderTLS lets a node die twice. It returns the first time, and is replaced the second time.

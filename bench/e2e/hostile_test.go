@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // relaunchWith relaunches process i of the plan with additional flags.

@@ -24,7 +24,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/wire"

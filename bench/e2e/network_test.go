@@ -12,7 +12,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/client"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // network is a cluster in which every connection passes a proxy that can hold bytes back and deliver them late:

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // deployDir is the directory with the files for systemd, Kubernetes, proxies, Prometheus and Grafana.

@@ -11,7 +11,7 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/httpload"
 	"tandem/bench/overload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // TestOverloadOnItsOwnCluster checks the reports, not the verdict, which depends on the machine.

@@ -17,7 +17,7 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/client"
 	"tandem/gateway/api"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/kafka"
 )
 

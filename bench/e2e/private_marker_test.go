@@ -25,7 +25,7 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/gateway/auth"
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 const (

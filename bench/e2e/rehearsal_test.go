@@ -11,7 +11,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/client"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // launchCopy starts the processes of a plan on copies of a cluster's directories.

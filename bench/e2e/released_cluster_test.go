@@ -17,7 +17,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/workload"
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/shard"
 )
 

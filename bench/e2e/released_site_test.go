@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // The release's binaries write the files of these tests each time, because they contain keys and depend on the date.

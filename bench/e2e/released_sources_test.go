@@ -25,9 +25,10 @@ var publicName = regexp.MustCompile(`^(?:tandem_[a-z_]+[a-z]|TANDEM_[A-Z_]+[A-Z]
 // line, its client and the aggregator, and wire/textapi declares the JSON that a node prints.
 var programOf = map[string]string{
 	"node": "node", "wire/textapi": "node",
-	"gateway": "gateway", "cli": "gateway", "client": "gateway", "aggregator": "gateway", "internal/dev": "gateway",
-	"internal/kafka": "gateway",
-	"wire":           "wire", "internal/proc": "wire",
+	"gateway": "gateway", "cli": "gateway", "client": "gateway", "aggregator": "gateway",
+	"internal/cli": "gateway", "internal/kafka": "gateway",
+	"internal/dev": "gateway", // where earlier releases have internal/cli/dev
+	"wire":         "wire", "internal/proc": "wire",
 	"bench": "bench",
 }
 

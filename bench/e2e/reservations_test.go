@@ -13,7 +13,7 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/wire/textapi"
 )
 

@@ -26,7 +26,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/shard"
 )
 

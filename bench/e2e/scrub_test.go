@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/node/store"
 	"tandem/shard"
 )

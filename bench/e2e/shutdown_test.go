@@ -19,7 +19,7 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/report"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // started is a running bench process.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"tandem/bench/cluster"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // copyDataDir copies the data directory of process i, and returns the path of the copy.

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // TestInstalledTandem runs a cluster from binaries with their installed names, through a link in another directory.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 func TestAZoneIsLostAndDrained(t *testing.T) {

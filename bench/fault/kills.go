@@ -13,7 +13,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/shard"
 	"tandem/wire/textapi"
 )

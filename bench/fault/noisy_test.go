@@ -9,7 +9,7 @@ import (
 
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 func TestUnreadableUsersAreCounted(t *testing.T) {

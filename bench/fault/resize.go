@@ -13,7 +13,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/rig"
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/wire/textapi"
 )
 

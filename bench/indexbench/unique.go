@@ -19,7 +19,7 @@ import (
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // uniqueCommand is "bench index unique".

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"tandem/bench/inspect/frametext"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/shell"
 	"tandem/wire"
 )

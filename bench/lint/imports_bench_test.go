@@ -1,16 +1,16 @@
 package lint
 
 // benchBase is what every package of the load generator may import.
-var benchBase = []string{"wire", "internal/host", "internal/proc", "shard", "internal/dev", "bench/cluster", "bench/httpload"}
+var benchBase = []string{"wire", "internal/host", "internal/proc", "shard", "internal/cli/dev", "bench/cluster", "bench/httpload"}
 
 // benchLoad adds the packages that generate and send load.
 var benchLoad = with(benchBase, "bench/rig", "bench/workload", "bench/target", "bench/load")
 
 var benchRows = map[string]row{
-	"bench/cluster": {imports: []string{"shard", "wire", "internal/host", "internal/proc", "wire/textapi", "internal/dev",
+	"bench/cluster": {imports: []string{"shard", "wire", "internal/host", "internal/proc", "wire/textapi", "internal/cli/dev",
 		"internal/shell", "node/wal/format"}},
 	"bench/httpload": {imports: []string{"bench/internal/httpresponse"}},
-	"bench/inspect": {imports: with(programBase, "shard", "internal/dev", "bench/cluster", "bench/inspect/frametext",
+	"bench/inspect": {imports: with(programBase, "shard", "internal/cli/dev", "bench/cluster", "bench/inspect/frametext",
 		"internal/shell")},
 	"bench/lint": {},
 

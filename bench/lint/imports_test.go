@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 )
 
 // row describes one package: its kind and what it may import.
@@ -119,6 +120,23 @@ func checkUnusedRows(packages []sourcePackage) []finding {
 		found = append(found, finding{pos: pos, rule: "import", message: name + " has a row but does not exist"})
 	}
 	return found
+}
+
+// Every layer imports from internal, so its packages import only each other. The exception is internal/cli, the part
+// of the command line that bench shares. Only tools import that.
+func TestInternalPackagesAreLeaves(t *testing.T) {
+	const commands = "internal/cli"
+	for name, r := range allRows() {
+		isLeaf := isUnder(name, "internal") && !isUnder(name, commands)
+		for _, imported := range r.imports {
+			if isLeaf && !isUnder(imported, "internal") {
+				t.Errorf("%s must be a leaf, but its row permits %s", name, imported)
+			}
+		}
+		if (isLeaf || !isTool(name)) && r.permits(modulePath+"/"+commands+"/dev") {
+			t.Errorf("%s must not import from %s, but its row permits that", name, commands)
+		}
+	}
 }
 
 // checkLibraryUse reports every use of sync and sync/atomic that permittedSync does not list, and in a pure package

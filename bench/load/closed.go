@@ -10,7 +10,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/httpload"
 	"tandem/bench/rig"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // MaxBusy is the largest share of the time for which the load generator may be busy. Above it, the generator rather

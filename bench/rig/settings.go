@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/shard"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/proc"
 	"tandem/wire/textapi"
 )

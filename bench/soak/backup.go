@@ -14,7 +14,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/proc"
 	"tandem/shard"
 )

@@ -23,7 +23,7 @@ import (
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/internal/proc"
 )
 

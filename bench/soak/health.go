@@ -17,7 +17,7 @@ import (
 	"tandem/bench/target"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // restPeriod is how long no log may grow before the users count as final. It exceeds the gateway's deadline.

@@ -16,7 +16,7 @@ import (
 
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/shard"
 )
 

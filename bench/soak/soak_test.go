@@ -20,7 +20,7 @@ import (
 	"tandem/bench/target"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 var (

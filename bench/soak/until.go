@@ -9,7 +9,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 	"tandem/shard"
 	"tandem/wire/textapi"
 )

@@ -17,7 +17,7 @@ import (
 	"tandem/bench/workload"
 	"tandem/client"
 	"tandem/gateway/api"
-	"tandem/internal/dev"
+	"tandem/internal/cli/dev"
 )
 
 // DirectScheme starts the URL of a cluster's nodes, for the direct transport of package client.
