@@ -20,8 +20,11 @@ export CGO_ENABLED := 1
 unexport GOOS GOARCH
 
 PROC := tandem/internal/proc
-COMMIT := $(shell git describe --always --dirty 2>/dev/null)
+# Never a tag's name, which deploy/debian/build.sh would take for the version.
+COMMIT := $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
 SYFT := github.com/anchore/syft/cmd/syft@v1.57.2
+ACTIONLINT_VERSION := v1.7.12
+ACTIONLINT := bin/actionlint-$(ACTIONLINT_VERSION)/actionlint
 CHROMEDP := github.com/chromedp/chromedp@v0.15.1
 PACKAGES := g++ librocksdb-dev
 # ESLint is named by its path, because the versions from npm have other flags.
@@ -291,9 +294,14 @@ lint: deps lint-scripts ## run gofmt, go vet, staticcheck, lint-scripts and the 
 	@go test -count=1 -timeout 30m -run . ./bench/lint
 	@echo "lint: no findings"
 
-lint-scripts: ## lint the scripts that .ci/unlinted does not list, and check their types; installs the linters if missing
+# actionlint is not a tool of bench/tools, where Compose's loader would choose the version of its YAML library.
+$(ACTIONLINT):
+	@GOFLAGS='$(BUILDFLAGS)' GOBIN='$(abspath $(@D))' go install github.com/rhysd/actionlint/cmd/actionlint@$(ACTIONLINT_VERSION)
+
+lint-scripts: $(ACTIONLINT) ## lint the workflows and the scripts that .ci/unlinted does not list, and check the scripts' types; installs the linters if missing
 	@$(MAKE) test-deps TEST_PROGRAMS='$(LINTERS)'
 	@.ci/lint-scripts
+	@$(ACTIONLINT) .github/workflows/*
 
 # A package's fuzz targets share one binary, which runs in the package's directory, as under "go test".
 # Only Tandem's packages are instrumented for coverage: "go test -fuzz" would compile every dependency again.
