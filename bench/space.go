@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,7 +40,9 @@ type spaceCommand struct {
 
 // Help describes the method.
 func (spaceCommand) Help() string {
-	return `The result includes both replicas and the WAL. Use --rest 30s, or the WAL of creating the users dominates.`
+	return `The result includes both replicas and the WAL. Use --rest 30s, or the WAL of creating the users dominates.
+
+It also prints the peak memory of each process since its start, which includes listing all users.`
 }
 
 // Run measures the cluster, and with --baseline compares it with one of other binaries.
@@ -148,6 +151,9 @@ func measureSpace(ctx context.Context, c spaceCommand) (float64, error) {
 		return 0, err
 	}
 
+	if peaks := cluster.PeakMemory(dir); len(peaks) > 0 {
+		fmt.Printf("peak memory   %s\n", describePeaks(peaks))
+	}
 	if events := min(eventBytes(dir), diskBytes); events > 0 {
 		_, err = fmt.Printf("events        %d of those bytes, %.2f times the JSON; ratio without them %.2f\n",
 			events, float64(events)/float64(jsonBytes), float64(diskBytes-events)/float64(jsonBytes))
@@ -159,6 +165,15 @@ func measureSpace(ctx context.Context, c spaceCommand) (float64, error) {
 		err = check.Announce([]check.Verdict{{Code: check.ExitAssert, Summary: "FAIL: more than twice the JSON"}})
 	}
 	return ratio, err
+}
+
+// describePeaks lists the memory of each process, in the order of their names.
+func describePeaks(bytes map[string]uint64) string {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(bytes)) {
+		parts = append(parts, fmt.Sprintf("%s %d MiB", name, bytes[name]>>20))
+	}
+	return strings.Join(parts, ", ")
 }
 
 // eventBytes adds up the size of the events that the nodes running in dir retain. It prints a warning for a node that

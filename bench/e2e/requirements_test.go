@@ -55,6 +55,14 @@ func TestStrictMeasurementsCanFail(t *testing.T) {
 	}
 }
 
+func TestSpaceReportsTheMemoryOfEachProcess(t *testing.T) {
+	code, out := runBench(t, "space", "--users", "100", "--dir", t.TempDir(), "--bin", binaries)
+	want := regexp.MustCompile(`peak memory +(db-\d [1-9]\d* MiB, ){3}gateway [1-9]\d* MiB\n`)
+	if code != 0 || !want.MatchString(out) {
+		t.Errorf("got exit code %d, want 0 and %q:\n%s", code, want, out)
+	}
+}
+
 func TestRequirementsPassOnlyWithProof(t *testing.T) {
 	const onTime = "budget      250ms: 0 of 9 requests over budget (0 failed), longest 9ms\nasserted    errors<=0% holds: 0%\n"
 	const equal = "digests     24 shards, 9 users: both replicas of each are equal (1ms)\n"
