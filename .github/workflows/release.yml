@@ -83,5 +83,7 @@ jobs:
             `sha256sum --check --ignore-missing SHA256SUMS`, and load an image with `docker load --input FILE`.
             Read CHANGELOG.md before you upgrade.
         run: |
+          # The images contain the same Go modules as the package, but not their licences.
+          dpkg-deb --fsys-tarfile tandem_*.deb | tar -xO ./usr/share/doc/tandem/module-licenses.gz >tandem-module-licenses.gz
           sha256sum tandem* >SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --verify-tag --title "$GITHUB_REF_NAME" --notes "$NOTES" tandem* SHA256SUMS
