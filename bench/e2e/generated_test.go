@@ -11,13 +11,13 @@ import (
 	"testing"
 )
 
-// TestGeneratedClients generates two clients with the commands in docs/recipes.md, which pin the generators' versions.
-// It then runs the program that it links to, and the tests in testdata/generated.
+// TestGeneratedClients generates two clients with the manual's commands, which pin the generators' versions. It then
+// runs the program that the manual links to, and the tests in testdata/generated.
 func TestGeneratedClients(t *testing.T) {
-	blocks := regexp.MustCompile("(?s)## Generate a client.*?```sh\n(.*?)```").
-		FindStringSubmatch(readManual(t, "docs/recipes.md"))
+	blocks := regexp.MustCompile("(?s)## For Go.*?```sh\n(.*?)```").
+		FindStringSubmatch(readManual(t, "docs/reference/generated-clients.md"))
 	if blocks == nil {
-		t.Fatal("docs/recipes.md does not show how to generate a client")
+		t.Fatal("docs/reference/generated-clients.md does not show how to generate a client")
 	}
 
 	c, dir := startTest(t, 3), t.TempDir()

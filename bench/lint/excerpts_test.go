@@ -10,11 +10,10 @@ import (
 // The recipes show lines of the examples, which have their own tests. Each line must be in the file linked last.
 func TestRecipesQuoteTheExamples(t *testing.T) {
 	tree := readTree(t, os.DirFS(root))
-	page, _, _ := strings.Cut(tree["docs/recipes.md"], "\n## Generate a client")
 	linkOrExcerpt := regexp.MustCompile("(?s)\\]\\(\\.\\./(examples/[^)]+)\\)|```(?:python|js)\n(.*?)```")
 
 	file, checked := "", 0
-	for _, m := range linkOrExcerpt.FindAllStringSubmatch(page, -1) {
+	for _, m := range linkOrExcerpt.FindAllStringSubmatch(tree["docs/recipes.md"], -1) {
 		if m[1] != "" {
 			file = m[1]
 		}

@@ -1,4 +1,4 @@
-// This program creates a user with the client that docs/recipes.md generates.
+// This program creates a user with the client that docs/reference/generated-clients.md generates.
 package main
 
 import (
