@@ -14,7 +14,7 @@ import (
 var stalenessWrites = flag.Int("staleness.writes", 0, "how many writes TestStaleness measures at each pace")
 
 // TestStaleness measures how often a read directly after a write misses it, and how long the write takes to show in its
-// aggregator. docs/internals/events.md has the figures.
+// aggregator. docs/internals/events.md has the command.
 func TestStaleness(t *testing.T) {
 	n := *stalenessWrites
 	if n <= 0 {

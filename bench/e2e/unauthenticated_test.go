@@ -93,7 +93,6 @@ func visit(address string, v exposedProcess) (net.Conn, error) {
 }
 
 // TestMemoryOfUnauthenticatedConnections measures the memory that each such connection uses.
-// docs/reference/performance.md has the figures.
 func TestMemoryOfUnauthenticatedConnections(t *testing.T) {
 	for _, v := range []exposedProcess{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},
 		{"gateway", true, "", false}, {"gateway", true, halfHandshake, false}, {"gateway", true, halfRequest, true},

@@ -96,7 +96,7 @@ func someCostlyQuery(rng *rand.Rand, users int) (q search.Query) {
 	return q
 }
 
-// The bound is that of docs/queries.md, in the units of package search.
+// The bound is that of docs/internals/requests.md, in the units of package search.
 func TestNoIndexMakesAQueryMuchDearerThanAScan(t *testing.T) {
 	const users = 9000
 	const slack = 3300 // 1 ms, since two nodes of three share the 2 ms
