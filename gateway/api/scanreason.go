@@ -15,7 +15,7 @@ type ScanReason struct {
 	Detail string // a sentence, which may name fields of the query, but has none of its values
 }
 
-// The codes of reasons, which docs/queries.md explains. Clients rely on them, so a code never changes its meaning.
+// The codes of reasons, which docs/queries.md lists. Clients rely on them, so a code never changes its meaning.
 const (
 	ScanMissingIndex  = "missing_index"
 	ScanIndexLimit    = "index_limit"
