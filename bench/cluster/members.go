@@ -165,7 +165,7 @@ func launchJoining(p dev.Plan, s Step) (dev.Process, []string, error) {
 		}
 	}
 
-	argv = slices.Concat([]string{"env"}, p.Env, argv)
+	argv = slices.Concat([]string{"env"}, p.Env, argv, p.Flags)
 	if len(p.Wraps) > 0 { // the other nodes load the fault injection library
 		if err := resetControl(ControlFile(p, s.Node)); err != nil {
 			return dev.Process{}, nil, err
