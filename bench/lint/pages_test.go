@@ -130,8 +130,11 @@ func unlistedPages(tree map[string]string) (problems []string) {
 // releaseList matches the file that records the interfaces of a release, and captures its shortest commit hash.
 var releaseList = regexp.MustCompile(`^bench/testdata/released/([0-9a-f]{7})[0-9a-f]*\.txt$`)
 
-// strayReleases reports pages that name a release by its commit, which only the upgrade guide and the changelog's
-// headings may do. Code may name the release that it is compatible with.
+// releaseRow matches a row in the upgrade guide's table, and captures the version if it is released.
+var releaseRow = regexp.MustCompile(`(?m)^\| (v[\d.]+) \|`)
+
+// strayReleases reports pages that name a past release. Only the upgrade guide and the changelog may do that, and the
+// changelog names commits only in its headings. Code may name the release that it is compatible with.
 func strayReleases(tree map[string]string) (problems []string) {
 	var releases []string
 	for name := range tree {
@@ -143,14 +146,20 @@ func strayReleases(tree map[string]string) (problems []string) {
 		return []string{"bench/testdata/released: no releases found"}
 	}
 
+	var versions []string
+	for _, m := range releaseRow.FindAllStringSubmatch(tree["docs/upgrade.md"], -1) {
+		versions = append(versions, m[1])
+	}
+
 	for name, text := range tree {
 		if path.Ext(name) != ".md" || name == "docs/upgrade.md" || strings.Contains(name, "testdata/") {
 			continue
 		}
+		stray := slices.Concat(releases, versions)
 		if name == "CHANGELOG.md" {
-			text = pageHeading.ReplaceAllString(text, "")
+			text, stray = pageHeading.ReplaceAllString(text, ""), releases
 		}
-		for _, release := range releases {
+		for _, release := range stray {
 			if strings.Contains(text, release) {
 				problems = append(problems, name+": release "+release+" belongs in docs/upgrade.md")
 			}
@@ -230,10 +239,10 @@ func TestPagesFindsProblems(t *testing.T) {
 	dir := fstest.MapFS{}
 	for name, text := range map[string]string{
 		"README.md":    "[`a`](docs/upgrade.md#a-nodes-data-1) [b](deploy/) [c](https://example.org) `f[i](x)` ![d](d.png)",
-		"CHANGELOG.md": "## abcdef12\n\nUnlike 1234567.",
+		"CHANGELOG.md": "## abcdef12\n\nUnlike 1234567, and v0.1.0.",
 		"docs/upgrade.md": "# A node's `data`\n## A node's data\n<a id=\"r1\"></a> [a](#r1) [b](#comment) abcdef12\n" +
-			"```sh\n# comment\n[c](code)\n```\n",
-		"docs/lost.md":       "# abcdef1\n[a](../README.md) [b](CHANGELOG.md)",
+			"```sh\n# comment\n[c](code)\n```\n| v0.2.0-dev | |\n| v0.1.0 | |\n",
+		"docs/lost.md":       "# abcdef1\n[a](../README.md) [b](CHANGELOG.md) v0.1.0 v0.2.0-dev",
 		"docs/README.md":     "[a](upgrade.md#r1) [b](internals/rules.md#retries) [c](internals/rules.md#r1)",
 		"deploy/alerts.yaml": "# See docs/upgrade.md#r1, docs/upgrade.md#r2 and docs/gone.md. For abcdef12.",
 		"bin/old.md":         "[a](gone)",
@@ -255,6 +264,7 @@ func TestPagesFindsProblems(t *testing.T) {
 		"docs/README.md: state the fact instead of linking to docs/internals/rules.md#r1",
 		"docs/lost.md: docs/CHANGELOG.md does not exist",
 		"docs/lost.md: release abcdef1 belongs in docs/upgrade.md",
+		"docs/lost.md: release v0.1.0 belongs in docs/upgrade.md",
 		"docs/upgrade.md: docs/upgrade.md#comment does not exist",
 	}
 	if got := pageProblems(readTree(t, dir)); !slices.Equal(got, want) {
