@@ -1,5 +1,5 @@
-// Peers compares Tandem with PostgreSQL, etcd and NATS: their throughput, and their service beside a dead or a sick node.
-// Run it with "make compare"; docs/internals/testing.md describes the method.
+// Peers compares Tandem with PostgreSQL, etcd and NATS: their throughput, and their service beside a dead or a sick
+// node. Run it with "make compare"; docs/internals/testing.md describes the method.
 //
 // It is a separate module, so that the peers' dependencies stay out of Tandem's go.mod. etcd and NATS are
 // built from the tool directives in this module's go.mod. It imports no Tandem package, because Tandem's newer

@@ -48,8 +48,8 @@ type Service struct {
 
 // Sick keeps writing and reading one user of an empty cluster, and makes the leader sick.
 //
-// No probe is sent to that process itself. Tandem's callers reach a gateway that is well, so those of its peers must not
-// be charged for calling the sick server.
+// No probe is sent to that process itself. Tandem's callers reach a gateway that is well, so those of its peers must
+// not be charged for calling the sick server.
 func Sick(ctx context.Context, name string, c system.Electing, s Sickness) (SickTrial, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
