@@ -223,9 +223,14 @@ func publish(r measure.Report, dir string) error {
 	}
 
 	base := filepath.Join(dir, "comparison")
-	fmt.Printf("\nreports: %s.txt, .json and .svg\n", base)
-	return errors.Join(
+	err = errors.Join(
 		os.WriteFile(base+".txt", []byte(text), 0o644),
-		os.WriteFile(base+".json", append(encoded, '\n'), 0o644),
-		os.WriteFile(base+".svg", []byte(measure.Chart(r)), 0o644))
+		os.WriteFile(base+".json", append(encoded, '\n'), 0o644))
+	if len(r.Throughput)+len(r.Failover) == 0 { // the chart shows only these, and an earlier run's must not stay
+		fmt.Printf("\nreports: %s.txt and .json\n", base)
+		return errors.Join(err, os.RemoveAll(base+".svg"))
+	}
+
+	fmt.Printf("\nreports: %s.txt, .json and .svg\n", base)
+	return errors.Join(err, os.WriteFile(base+".svg", []byte(measure.Chart(r)), 0o644))
 }

@@ -245,7 +245,6 @@ func Text(r Report) string {
 		fmt.Fprintf(w, "\nFailover: the longest time without a success after a fault of the leader, in ms; medians of %d\n",
 			r.Setup.Trials)
 		writeFailover(w, r.Failover)
-		fmt.Fprintln(w, timeoutsNote)
 	}
 	if len(r.SickTrials) > 0 {
 		fmt.Fprintf(w, "\nSick leader: requests are late unless they succeed within %v; medians of %d × %v\n",
@@ -254,6 +253,9 @@ func Text(r Report) string {
 		for _, s := range Sicknesses {
 			fmt.Fprintf(w, "%s: stopped for %v of every %v\n", s.Name, s.Stopped, s.Stopped+s.Running)
 		}
+	}
+	if len(r.Failover)+len(r.SickTrials) > 0 {
+		fmt.Fprint(w, "\n"+timeoutsNote+"\n")
 	}
 
 	if hasStaleReads(r) {

@@ -98,13 +98,13 @@ func TestAnInterruptedSicknessLeavesTheProcessRunning(t *testing.T) {
 }
 
 func TestSicknessTable(t *testing.T) {
-	r := example()
+	r := Report{Setup: example().Setup}
 	for _, late := range []float64{10, 40, 20} {
 		r.SickTrials = append(r.SickTrials, SickTrial{"nats", "starved", Service{late, 90}, Service{0, 1}})
 	}
 
 	row := regexp.MustCompile(`starved +nats +20.0 +10.0–40.0 +90.0 +0.0\* +0.0–0.0 +1.0\n`)
-	if text := Text(r); !row.MatchString(text) {
-		t.Errorf("got no row %q in\n%s", row, text)
+	if text := Text(r); !row.MatchString(text) || !strings.Contains(text, timeoutsNote) {
+		t.Errorf("got no row %q, or no note on timeouts, in\n%s", row, text)
 	}
 }
