@@ -58,15 +58,18 @@ func TestUsageErrorsExitWithCode1(t *testing.T) {
 }
 
 // TestARunOnAClusterOfItsOwn allows late responses, because the machine may be busy, but no failed ones.
+// On a starved machine, bench sends all the requests that are overdue at once. A gateway with one thread takes a burst
+// of 250 for an overload, and rejects some, so the whole run has fewer.
 func TestARunOnAClusterOfItsOwn(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	code, out := runBench(t, "run", "--cluster", "--bin", binaries, "--out", dir, "--duration", "3s", "--rate", "200",
+	code, out := runBench(t, "run", "--cluster", "--bin", binaries, "--out", dir, "--duration", "3s", "--rate", "75",
 		"--records", "300", "--timeout", "20s", "--budget", "15s",
 		"--max-stall", "15s", "--fault", "pause db-1 at 1s for 30ms; cut db-0 to db-1 at 1.5s for 30ms")
 	if code != check.ExitPass || !strings.Contains(out, "0 not linearizable") ||
 		!strings.Contains(out, "each is listed once") {
-		t.Errorf("got exit code %d, want ExitPass, linearizable histories and a complete list: %s", code, out)
+		log, _ := os.ReadFile(filepath.Join(dir, "cluster", "gateway.log")) // it says why a request failed
+		t.Errorf("got exit code %d, want ExitPass, linearizable histories and a complete list: %s\n%s", code, out, log)
 	}
 	for _, name := range []string{"report.html", "report.json", "latency.hgrm"} {
 		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Size() < 1000 {
