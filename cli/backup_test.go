@@ -174,6 +174,7 @@ func TestBackupRefusesOtherDirectories(t *testing.T) {
 	f.incarnation = "second"
 	f.mutex.Unlock()
 	expectRun(t, 1, "belongs to another cluster", "--gateway", f.url, "backup", f.dir)
+	expectRun(t, 1, "add --except-ids-from", "--gateway", f.url, "backup", f.dir) // to the restore that it suggests
 	expectRun(t, 0, "10 lines", "--gateway", f.url, "backup", "verify", f.dir)
 }
 
