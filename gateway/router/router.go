@@ -31,7 +31,7 @@ type Config struct {
 	Role        string        // shard.RoleClient in an application; "" in a gateway. A certificate's role overrides it.
 	Build       string        // describes this program to the nodes
 	Links       int           // connections per node
-	DialTimeout time.Duration // for each step of connecting; 0 means defaultDialTimeout
+	DialTimeout time.Duration // for each step of connecting; 0 means defaultDialTimeout, or Silence if that is longer
 	SendTimeout time.Duration // for each socket write; 0 means defaultSendTimeout
 	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
 	Leased      bool          // ping often enough for HasLease, however long Silence is

@@ -63,6 +63,18 @@ func TestOnlyATimeoutLengthensTheNextDial(t *testing.T) {
 	})
 }
 
+// A dial that times out also costs a reconnection a second later, which repeats the requests that are under way.
+func TestADialWaitsAsLongAsANodeMayBeSilent(t *testing.T) {
+	for _, c := range []struct{ silence, want time.Duration }{
+		{80 * time.Millisecond, 100 * time.Millisecond},
+		{9 * time.Second, 9 * time.Second},
+	} {
+		if got := dialTimeout(&Config{Silence: c.silence}, downtime{}); got != c.want {
+			t.Errorf("with a silence of %v: got a timeout of %v, want %v", c.silence, got, c.want)
+		}
+	}
+}
+
 // A new link has no slack yet, and knows only how long its handshake took.
 func TestTheFirstPongMayTakeAsLongAsTheHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
