@@ -62,7 +62,7 @@ func (c microCommand) Run(ctx context.Context) error {
 
 		if c.Strict {
 			text, v := judgeTouched(nodes, touched)
-			fmt.Println(text)
+			fmt.Printf("%s (periodic frames are not counted: %s)\n", text, strings.Join(cluster.UpkeepNames(), ", "))
 			if v.Code != check.ExitPass {
 				return check.Announce([]check.Verdict{v})
 			}

@@ -9,7 +9,17 @@ import (
 
 // upkeep has the kinds of frame that timers send, so that they belong to no request. Applied follows an Append to the
 // same node, possibly after the response. Every other kind counts as a contact, also one that is added later.
-var upkeep = []wire.Kind{wire.Hello, wire.Ping, wire.LeasePing, wire.Raft, wire.Ask, wire.Applied, wire.Scrub}
+var upkeep = []wire.Kind{wire.Hello, wire.Ping, wire.LeasePing, wire.Raft, wire.Ask, wire.Applied, wire.Scrub,
+	wire.Echo}
+
+// UpkeepNames returns the names of the kinds of frame that Contacted ignores.
+func UpkeepNames() (names []string) {
+	layouts := wire.NewCodec().Layouts()
+	for _, kind := range upkeep {
+		names = append(names, layouts[kind].Name)
+	}
+	return names
+}
 
 // tapFrames consumes the complete frames at the start of b, and returns the rest. If one is not upkeep, it fills the
 // one slot of contacted.

@@ -13,7 +13,7 @@ func TestATapNoticesRequestsAmongUpkeep(t *testing.T) {
 	raft := codec.AppendFrame(nil, &wire.Message{Kind: wire.Raft, Data: get}) // its data only looks like a frame
 	own := Own{taps: map[string]chan struct{}{"db-0": make(chan struct{}, 1), "db-1": make(chan struct{}, 1)}}
 
-	for kind, want := range map[wire.Kind]int{wire.Ping: 0, wire.LeasePing: 0, wire.Applied: 0,
+	for kind, want := range map[wire.Kind]int{wire.Ping: 0, wire.LeasePing: 0, wire.Applied: 0, wire.Echo: 0,
 		wire.Get: 1, wire.Write: 1, wire.Count: 1, wire.List: 1, wire.Append: 1, wire.Witness: 1, wire.Search: 1} {
 		frame := codec.AppendFrame(nil, &wire.Message{Kind: kind})
 		stream := slices.Concat(raft, frame, frame, raft)
