@@ -58,8 +58,8 @@ func TestUsageErrorsExitWithCode1(t *testing.T) {
 }
 
 // TestARunOnAClusterOfItsOwn allows late responses, because the machine may be busy, but no failed ones.
-// On a starved machine, bench sends all the requests that are overdue at once. A gateway with one thread takes a burst
-// of 250 for an overload, and rejects some, so the whole run has fewer.
+// On a starved machine, bench sends all overdue requests at once. A single-threaded gateway treats a burst of 250 as
+// overload and rejects some, so the test schedules fewer than that in total.
 func TestARunOnAClusterOfItsOwn(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

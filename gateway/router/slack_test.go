@@ -63,7 +63,7 @@ func TestOnlyATimeoutLengthensTheNextDial(t *testing.T) {
 	})
 }
 
-// A dial that times out also costs a reconnection a second later, which repeats the requests that are under way.
+// After a dial timeout, the link reconnects a second later to restore full segments, and retries in-flight requests.
 func TestADialWaitsAsLongAsANodeMayBeSilent(t *testing.T) {
 	for _, c := range []struct{ silence, want time.Duration }{
 		{80 * time.Millisecond, 100 * time.Millisecond},
