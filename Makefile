@@ -69,7 +69,7 @@ BASE :=
 TLS :=
 RESULTS := results
 # The releases that support a rolling upgrade to this build, oldest first.
-RELEASES := ad09b6c 9d73a358 fc060840 00331e70 9a4e891a 457cfbfe cabe7a33 1fc2b949
+RELEASES := ad09b6c 9d73a358 fc060840 00331e70 9a4e891a 457cfbfe cabe7a33 1fc2b949 d733f522
 RELEASE := $(firstword $(RELEASES))
 UPGRADE := long
 UPGRADE_FROM = $(if $(filter short,$(UPGRADE)),$(firstword $(RELEASES)) $(lastword $(RELEASES)),$(RELEASES))

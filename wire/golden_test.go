@@ -22,7 +22,7 @@ var update = flag.Bool("update", false, "write the golden bytes instead of compa
 
 // lastReleased is the highest protocol version that has been released. -update leaves the golden bytes of such versions
 // alone, so that a change to their frames fails the test.
-const lastReleased = 10
+const lastReleased = 11
 
 // row matches one line of the frame table in doc.go: kind, name, crc, direction, fields. Columns are two spaces apart.
 var row = regexp.MustCompile(`(?m)^//\t(\d+) {2,}(\w+) {2,}(crc|-) {2,}(\S+(?: \S+)*) {2,}(\S+(?: \S+)*)$`)

@@ -17,7 +17,7 @@ jobs:
       matrix:
         command:
           - make upgrade ARGS='--rate 150 --records 1000 --max-stall 10s'
-          - make upgrade RELEASE=1fc2b949 ARGS='--under throttled --rate 50 --records 500 --max-stall 10s'
+          - make upgrade RELEASE=d733f522 ARGS='--under throttled --rate 50 --records 500 --max-stall 10s'
           - make slowness ARGS='--max-stall 10s'
     # The released commits build only on Debian 12.
     runs-on: ubuntu-24.04
