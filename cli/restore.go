@@ -20,6 +20,7 @@ type restoreFlags struct {
 	ID        []string `name:"id" help:"With --overwrite, only this user. Repeat the flag, or separate ids with commas." sep:"none" placeholder:"ID" env:"-"`
 	IDsFrom   []string `name:"ids-from" help:"With --overwrite, only the users in this file, one id to a line; - is standard input." sep:"none" placeholder:"FILE" env:"-"`
 	Prune     bool     `help:"With --overwrite, also delete the selected users that did not exist at that time." env:"-"`
+	Private   bool     `help:"With --overwrite, also restore the private attributes and login_blocked of the users that exist. That brings back old passwords and ended sessions, and lifts blocks." env:"-"`
 	Partial   bool     `help:"Restore what is intact, although files of the backup are damaged." env:"-"`
 	DryRun    bool     `name:"dry-run" help:"Check the backup and count the users at that time, without contacting the gateway. With --overwrite, list what would be written, field by field." env:"-"`
 
@@ -33,19 +34,20 @@ type restoreFlags struct {
 func (restoreFlags) Help() string {
 	return "Creates the users, indexes and unique constraints of a backup in a cluster that has no users, with any " +
 		"number of nodes and shards, and then compares the cluster with the backup. Only --overwrite changes users, " +
-		"and only --prune deletes any. " +
-		"Exit code: 0 every selected user equals the backup, 1 refused (such as a cluster with users, a " +
-		"token that may not write, or a time that is not covered or ambiguous), 2 incomplete (the output shows how to " +
-		"continue), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing, 5 finished, but the " +
-		"cluster differs from the backup, neither has a selected id (except with --prune), or users share a " +
-		"unique value."
+		"and only --prune deletes any. Existing users keep their private attributes and login_blocked, unless you " +
+		"add --private; a deleted user comes back with those of the restored time. " +
+		"Exit code: 0 every selected user equals the backup, apart from what it keeps, 1 refused (such as a cluster " +
+		"with users, a token that may not write, or a time that is not covered or ambiguous), 2 incomplete (the " +
+		"output shows how to continue), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing, " +
+		"5 finished, but the cluster differs from the backup, neither has a selected id (except with --prune), or " +
+		"users share a unique value."
 }
 
 // Validate is called by kong.
 func (flags restoreFlags) Validate() error {
 	switch {
-	case !flags.Overwrite && (flags.Prune || len(flags.ID)+len(flags.IDsFrom) > 0):
-		return errors.New("--id, --ids-from and --prune need --overwrite")
+	case !flags.Overwrite && (flags.Prune || flags.Private || len(flags.ID)+len(flags.IDsFrom) > 0):
+		return errors.New("--id, --ids-from, --prune and --private need --overwrite")
 	case slices.Contains(flags.IDsFrom, "-") && slices.Contains(flags.ExceptIDsFrom, "-"):
 		return errors.New("--ids-from and --except-ids-from cannot both read standard input")
 	case flags.Pin != "" && flags.At == nil:

@@ -352,10 +352,11 @@ func checkPrivateTools(c *testCluster, address string) {
 	c.plant(markedID, marker+"3")
 	c.plant("thief", marker)
 	run("write", "restore saved --overwrite", 1, "permission private")
-	run("read+private", "restore saved --overwrite --dry-run", 0, `attributes.pin: "(private)" -> "(private, different)"`)
+	run("read+private", "restore saved --overwrite --private --dry-run", 0,
+		`attributes.pin: "(private)" -> "(private, different)"`)
 	run("admin", "restore saved --overwrite --prune --dry-run -o json", 0, `"pin":"(private)"`)
-	run("admin", "restore saved --overwrite", 5, `"(private)" belongs to user "thief"`)
-	run("write+private", "restore saved --overwrite --prune", 0, "1 changed and 1 deleted")
+	run("admin", "restore saved --overwrite --private", 5, `"(private)" belongs to user "thief"`)
+	run("write+private", "restore saved --overwrite --private --prune", 0, "1 changed and 1 deleted")
 
 	// A key is marked by mistake, and made public again.
 	reached := func() string {

@@ -353,7 +353,9 @@ class Flows(unittest.TestCase):
             command("backup", backup)
             service.finish_reset(token, NEW)
             command("restore", backup, "--overwrite", "--id", id)
-        self.assertEqual(owner(session), id, "without a new era, the undo revives the session")
+            self.assertEqual([owner(session), service.log_in(email, OLD)], [None, None])
+            command("restore", backup, "--overwrite", "--id", id, "--private")
+        self.assertEqual(owner(session), id, "without a new era, --private revives the session")
 
         renewed = Accounts(client, "2")
         self.assertIsNone(renewed.check_session(session))

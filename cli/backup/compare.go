@@ -1,6 +1,8 @@
 package backup
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -12,13 +14,15 @@ import (
 )
 
 // Census has the id and the fingerprint of each user that was read from a cluster, by shard of the backup. Most of it
-// is in temporary files, where the hash of the fields takes the place of the JSON.
+// is in temporary files, where the hashes of Pair.Seen and Pair.Whole take the place of the JSON.
 type Census []spillFile
 
 // Pair is a user as a census and the backup know it.
 type Pair struct {
-	User             // as in the backup; without JSON if the user did not exist then
-	Seen Fingerprint // as in the census
+	User              // as in the backup; without JSON if the user did not exist then
+	Seen  Fingerprint // as in the census, without the kept attributes
+	Whole Fingerprint // the same, with them
+	Kept  []string    // see Plan
 }
 
 var errStopped = errors.New("the caller has ended the loop")
@@ -33,8 +37,9 @@ func TakeCensus(plan Plan, users iter.Seq2[api.User, error]) (Census, error) {
 
 	for user, err := range users {
 		if err == nil && IsSelected(plan, user.ID) {
-			seen := FingerprintOf(&user)
+			seen, whole := FingerprintWithout(&user, plan.Kept), FingerprintOf(&user)
 			hash = strconv.AppendUint(hash[:0], seen.Fields, 16)
+			hash = strconv.AppendUint(append(hash, ' '), whole.Fields, 16)
 			err = writeSpill(&census[ShardOf(plan, user.ID)], User{user.ID, hash, seen.Created})
 		}
 		if err != nil {
@@ -83,7 +88,7 @@ func Compare(ctx context.Context, plan Plan, census Census, shard int) iter.Seq2
 
 		for part, err := range Fold(ctx, plan, shard) {
 			if err == nil {
-				err = join(part.Users, &parts[part.ID.Part], yield)
+				err = join(part.Users, &parts[part.ID.Part], plan.Kept, yield)
 			}
 			if err != nil && err != errStopped {
 				yield(Pair{}, err)
@@ -96,7 +101,7 @@ func Compare(ctx context.Context, plan Plan, census Census, shard int) iter.Seq2
 }
 
 // join yields each user that is in users or in a file of a census, once.
-func join(users []User, counted *spillFile, yield func(Pair, error) bool) error {
+func join(users []User, counted *spillFile, kept []string, yield func(Pair, error) bool) error {
 	unseen := make(map[string]User, len(users))
 	for _, user := range users {
 		unseen[user.ID] = user
@@ -105,8 +110,12 @@ func join(users []User, counted *spillFile, yield func(Pair, error) bool) error 
 	err := drainSpill(counted, func(seen User) error {
 		wanted := unseen[seen.ID]
 		wanted.ID = seen.ID
-		hash, err := strconv.ParseUint(string(seen.JSON), 16, 64)
-		if err == nil && !yield(Pair{wanted, Fingerprint{hash, seen.Created}}, nil) {
+		first, second, _ := bytes.Cut(seen.JSON, []byte(" "))
+		hash, err := strconv.ParseUint(string(first), 16, 64)
+		whole, wholeErr := strconv.ParseUint(string(second), 16, 64)
+		err = cmp.Or(err, wholeErr)
+		pair := Pair{wanted, Fingerprint{hash, seen.Created}, Fingerprint{whole, seen.Created}, kept}
+		if err == nil && !yield(pair, nil) {
 			return errStopped
 		}
 		delete(unseen, seen.ID)
@@ -118,7 +127,7 @@ func join(users []User, counted *spillFile, yield func(Pair, error) bool) error 
 	}
 
 	for _, user := range users {
-		if _, missing := unseen[user.ID]; missing && !yield(Pair{User: user}, nil) {
+		if _, missing := unseen[user.ID]; missing && !yield(Pair{User: user, Kept: kept}, nil) {
 			return errStopped
 		}
 	}

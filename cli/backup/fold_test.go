@@ -112,7 +112,7 @@ func TestLargeShardIsComparedInParts(t *testing.T) {
 	census, err := TakeCensus(plan, func(yield func(api.User, error) bool) {
 		for i := 1000; i < 50000; i++ {
 			user := api.User{ID: fmt.Sprint("u", i), Meta: api.Meta{Created: wire.FormatTime(int64(i % 2 * i))}}
-			want[user.ID] = Pair{want[user.ID].User, FingerprintOf(&user)}
+			want[user.ID] = Pair{User: want[user.ID].User, Seen: FingerprintOf(&user), Whole: FingerprintOf(&user)}
 			yield(user, nil)
 		}
 	})

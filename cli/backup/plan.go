@@ -52,6 +52,9 @@ type Plan struct {
 	// Plain is for a cluster that takes neither attributes nor creation times. The backup's times then count as not
 	// recorded.
 	Plain bool
+
+	// Kept are the attributes that an undo leaves as they are in the users that exist.
+	Kept []string
 }
 
 // Source is the file from which a shard is restored, and the number of parts into which the restore splits it.

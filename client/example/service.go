@@ -18,7 +18,7 @@ import (
 // every change goes through the method change.
 type service struct {
 	users *client.Client // from WithPrivate
-	era   string         // a restore or an undo would revive ended sessions, so give this a new value before each
+	era   string         // restoring accounts would revive ended sessions, so give this a new value first
 }
 
 // account is the part of a user that may leave the service.

@@ -17,7 +17,7 @@ Environment:
   TANDEM_TOKEN         if the gateway requires one: write+private, or admin for setup
   TANDEM_TOKEN_FILE    a file with that token
   SSL_CERT_FILE        your own CA, for HTTPS
-  SESSION_ERA          any text; give it a new value before every restore or undo, which would revive ended sessions
+  SESSION_ERA          any text; give it a new value before you restore accounts, which would revive ended sessions
 """
 # A write is atomic only within one user. So all that decides a login lives in the account, and each change has
 # If-Match: it takes effect only if the account is still as it was when the decision was made.

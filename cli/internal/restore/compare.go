@@ -28,7 +28,7 @@ const (
 
 var errMixedStates = errors.New("--resume: the cluster has users from an earlier state of this backup, and the " +
 	"latest state would mix with them; give the --at and --pin that the interrupted restore printed, or use " +
-	"--overwrite --prune to replace them")
+	"--overwrite --prune --private to replace them")
 
 // sample counts users, and remembers the first few.
 type sample struct {

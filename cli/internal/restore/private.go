@@ -10,6 +10,7 @@ import (
 
 	"tandem/cli/backup"
 	"tandem/cli/backup/manifest"
+	"tandem/cli/userfile/systems"
 	"tandem/client/httpapi"
 )
 
@@ -62,6 +63,25 @@ func markPrivate(ctx context.Context, j job) (_ job, err error) {
 	}
 
 	return j, nil
+}
+
+// keptKeys returns the attributes that an undo leaves alone in existing users. It needs the result of markPrivate.
+func keptKeys(j job) []string {
+	if j.flags.Private {
+		return nil
+	}
+
+	// A block decides a login even where it is public, as an import leaves it.
+	return append(slices.Clone(j.private), systems.BlockKey)
+}
+
+// isNewOwner reports whether a user's id has been taken again since the restored time, by a user with kept attributes.
+// That may be another person, whose password must not open the restored account.
+func isNewOwner(plan backup.Plan, pair backup.Pair) bool {
+	isNewer := pair.Seen.Created != pair.Created && pair.Seen.Created > backup.TimeOf(plan).UnixMilli()
+	hasKept := pair.Whole != pair.Seen
+
+	return pair.Exists() && isNewer && hasKept && pair.Whole.Fields != pair.User.Fingerprint().Fields
 }
 
 // hadValuesBy reports whether each value of an attribute that a plan restores was certainly there by a time.

@@ -24,15 +24,16 @@ import (
 // Flags are the flags of "tandem restore", in the order of its help, which describes them.
 type Flags struct {
 	httpapi.Flags
-	Dir                    string
-	At                     *string
-	Resume                 bool
-	Pin                    string
-	Overwrite              bool
-	ID, IDsFrom            []string
-	Prune, Partial, DryRun bool
-	ExceptIDsFrom          []string
-	Lines                  map[int]int64
+	Dir             string
+	At              *string
+	Resume          bool
+	Pin             string
+	Overwrite       bool
+	ID, IDsFrom     []string
+	Prune, Private  bool
+	Partial, DryRun bool
+	ExceptIDsFrom   []string
+	Lines           map[int]int64
 	command.SummaryFlags
 }
 

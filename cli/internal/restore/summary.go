@@ -21,10 +21,11 @@ type jsonSummary struct {
 	Unique      []string              `json:"unique"`           // the constraints that were verified
 	Private     []string              `json:"private,omitzero"` // the attributes that were made private
 	Writes      []preview.Write       `json:"writes,omitzero"`  // with --overwrite --dry-run
+	Revived     difference            `json:"revived,omitzero"` // created by an undo, with private attributes
 	command.Outcome
 }
 
-// difference counts the users that a restore has left different from the backup for one cause.
+// difference counts some users, such as those that a restore has left different from the backup for one cause.
 type difference struct {
 	Count    int64    `json:"count"`
 	Examples []string `json:"examples"` // ids

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -33,6 +34,11 @@ type undoResult struct {
 	rejected sample
 	unknown  sample // selected ids that neither side has
 	blocked  sample // another user keeps one of their unique values
+	reused   sample // see isNewOwner
+
+	// These users are in another count too.
+	kept    sample // their kept attributes differ from the backup
+	revived sample // they were created with the kept attributes that the backup has
 
 	waiting    []backup.Pair   // the users that need unique values which others may have yet to give up
 	incomplete map[string]bool // the users that have had an interim write, but not their last one
@@ -64,6 +70,8 @@ func startUndo(ctx context.Context, j job) (*undo, error) {
 		return nil, err
 	}
 
+	j.plan.Kept = keptKeys(j)
+
 	repeat := "repeat the command with " + backup.Selector(j.plan)
 	j.summary.Resume = strings.Fields(backup.Selector(j.plan))
 	if !j.flags.DryRun {
@@ -92,7 +100,9 @@ func finishUndo(ctx context.Context, u *undo, err error) error {
 	j.summary.Created, j.summary.Changed = r.created, r.updated
 	j.summary.Deleted, j.summary.Unchanged = r.deleted, r.equal
 	addDifferences(j.summary, map[string]sample{"unknownId": r.unknown, "notInBackup": r.newer,
-		"damagedShard": r.unpruned, "writtenMeanwhile": r.raced, "rejected": r.rejected, "valueTaken": r.blocked})
+		"damagedShard": r.unpruned, "writtenMeanwhile": r.raced, "rejected": r.rejected, "valueTaken": r.blocked,
+		"idReused": r.reused, "privateKept": r.kept})
+	j.summary.Revived = difference{r.revived.count, r.revived.ids}
 
 	for _, id := range slices.Sorted(maps.Keys(r.incomplete)) {
 		fmt.Fprintf(j.Log, "user %q may lack a unique value until the undo is repeated\n", id)
@@ -139,7 +149,11 @@ func writeDifferences(ctx context.Context, u *undo) error {
 			err = cmp.Or(printErr, err)
 		}
 
-		for _, w := range writes {
+		for i, w := range writes {
+			if !bytes.Equal(w.pair.JSON, pairs[i].JSON) {
+				u.result.kept = u.result.kept.with(w.pair.ID)
+			}
+
 			isTaken := w.line.State == bulk.Taken
 			if isTaken || (len(constraints) > 0 && w.line.State == bulk.Changed) {
 				u.result.waiting = append(u.result.waiting, w.pair)
@@ -187,8 +201,13 @@ func pendingWrites(ctx context.Context, j job, census backup.Census, r *undoResu
 				}
 
 				switch {
+				case pair.User.Matches(pair.Whole):
+					r.equal++
 				case pair.Matches(pair.Seen):
 					r.equal++
+					r.kept = r.kept.with(pair.ID)
+				case isNewOwner(j.plan, pair):
+					r.reused = r.reused.with(pair.ID)
 				case !pair.Exists() && !j.flags.Prune:
 					r.newer = r.newer.with(pair.ID)
 				case !pair.Exists() && source.Damage != nil:
@@ -234,6 +253,9 @@ func reportUndo(j job, r undoResult, repeat string) error {
 	fmt.Fprintf(j.text, "%s at %s (%v)\n", describeUndo(r, j.flags.DryRun), stateTime(j.plan),
 		time.Since(j.start).Round(time.Millisecond))
 	fmt.Fprint(j.text,
+		listSample("users that keep other private attributes or blocks, which only --private restores", r.kept),
+		listSample("deleted users that come back with the private attributes of that time, such as passwords", r.revived),
+		listSample("ids that newer users with private attributes have taken, whom only --private replaces", r.reused),
 		listSample("ids that neither the cluster nor the backup has", r.unknown),
 		listSample("users that did not exist then, which only --prune deletes", r.newer),
 		listSample("users that were not deleted, because their shard's file is damaged", r.unpruned),
@@ -246,7 +268,7 @@ func reportUndo(j job, r undoResult, repeat string) error {
 	}
 
 	// Without ids, the selection is the backup's users, so newer ones are no difference.
-	left := r.raced.count + r.rejected.count + r.blocked.count
+	left := r.raced.count + r.rejected.count + r.blocked.count + r.reused.count
 	if j.plan.IDs != nil {
 		left += r.newer.count
 	}

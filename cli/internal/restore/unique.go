@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"tandem/cli/backup"
 	"tandem/cli/backup/manifest"
@@ -52,7 +53,11 @@ func reportYielded(j job, r createResult, held uniques.Holders) error {
 		return nil
 	}
 
+	undo := "--overwrite "
 	for i, v := range r.values {
+		if key, ok := strings.CutPrefix(v.Field, shard.AttributePrefix); ok && slices.Contains(j.private, key) {
+			undo = "--overwrite --private "
+		}
 		what := "its " + v.Field
 		if v.Index != "" {
 			what = "one element of " + what
@@ -61,7 +66,7 @@ func reportYielded(j job, r createResult, held uniques.Holders) error {
 			progress.Printable(uniques.Describe(v, held[v.Key], j.private)))
 	}
 	fmt.Fprintf(j.text, "Give these users other values. Or free the values, or drop the constraint, and run restore "+
-		"with\n  --overwrite %s\nWith --dry-run, that lists all of them.\n", backup.Selector(j.plan)+exceptFlags(j.flags))
+		"with\n  %s\nWith --dry-run, that lists all of them.\n", undo+backup.Selector(j.plan)+exceptFlags(j.flags))
 
 	return command.Exit(command.Differs, fmt.Errorf("the cluster's unique constraints refused a value of %s",
 		shard.Quantity(r.yielded.count, "user")))

@@ -66,7 +66,7 @@ func undoLine(line *bulk.Write, plan backup.Plan, pair backup.Pair, current vers
 	}
 
 	switch {
-	case backup.FingerprintOf(current.user) != pair.Seen:
+	case backup.FingerprintWithout(current.user, pair.Kept) != pair.Seen:
 		line.State = bulk.Unmet
 	case !pair.Seen.Exists():
 	case !pair.Exists():
@@ -93,7 +93,8 @@ type undoWrite struct {
 }
 
 // writeUsers writes each user if it is still as the census saw it: it compares the user's value, and then requires its
-// ETag. A dry run only pretends to. The result can be partial if there is an error.
+// ETag. The kept attributes are written as they are under that ETag. A dry run only pretends to write. The result can
+// be partial if there is an error.
 func writeUsers(ctx context.Context, u *undo, pairs []backup.Pair) ([]undoWrite, error) {
 	before, err := readVersions(ctx, u.job, pairs, func(i int) bool { return pairs[i].Seen.Exists() })
 	if err != nil {
@@ -101,8 +102,11 @@ func writeUsers(ctx context.Context, u *undo, pairs []backup.Pair) ([]undoWrite,
 	}
 
 	lines := make([]*bulk.Write, len(pairs))
+	writes := make([]undoWrite, len(pairs))
 	for i, pair := range pairs {
+		pair = backup.Keeping(pair, before[i].user)
 		lines[i] = undoLine(createLine(u.job.plan, pair.User), u.job.plan, pair, before[i])
+		writes[i] = undoWrite{pair: pair, line: lines[i], before: before[i].user}
 		if u.job.flags.DryRun && !isUnmet(lines[i]) {
 			lines[i].State = bulk.Changed
 		}
@@ -117,12 +121,8 @@ func writeUsers(ctx context.Context, u *undo, pairs []backup.Pair) ([]undoWrite,
 		after, err = readVersions(ctx, u.job, pairs, func(i int) bool { return isUnmet(lines[i]) })
 	}
 
-	writes := make([]undoWrite, len(pairs))
-	for i := range writes {
-		writes[i] = undoWrite{pair: pairs[i], line: lines[i], before: before[i].user}
-		if after != nil {
-			writes[i].after = &after[i]
-		}
+	for i := range after {
+		writes[i].after = &after[i]
 	}
 
 	return writes, err
@@ -131,7 +131,7 @@ func writeUsers(ctx context.Context, u *undo, pairs []backup.Pair) ([]undoWrite,
 // isApplied reports whether a user is known to be as a write wanted it.
 func isApplied(w undoWrite) bool {
 	if isUnmet(w.line) {
-		return w.after != nil && w.pair.Matches(backup.FingerprintOf(w.after.user))
+		return w.after != nil && w.pair.Matches(backup.FingerprintWithout(w.after.user, w.pair.Kept))
 	}
 
 	return bulk.IsWritten(w.line.State)
@@ -171,6 +171,9 @@ func countWritten(r undoResult, pair backup.Pair) undoResult {
 	switch {
 	case !pair.Seen.Exists():
 		r.created++
+		if pair.Fingerprint() != pair.User.Fingerprint() {
+			r.revived = r.revived.with(pair.ID)
+		}
 	case !pair.Exists():
 		r.deleted++
 	default:
