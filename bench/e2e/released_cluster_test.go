@@ -1,12 +1,14 @@
 package e2e
 
 import (
+	"bufio"
 	"bytes"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -14,21 +16,18 @@ import (
 	"testing"
 	"time"
 
-	"tandem/bench/rig"
 	"tandem/bench/workload"
-	"tandem/gateway/gatewaytest"
 	"tandem/internal/cli/dev"
-	"tandem/shard"
+	"tandem/wire"
 )
 
-// surveyed is a running cluster of any release, whose public interface a test records (surveys).
+// surveyed is a running cluster of this build or of a release, whose public interface a test records (surveys).
 type surveyed struct {
 	gateway, nodeMetrics string // the URLs of the gateway and of a node's metrics
 	node                 string // a node's host:port
 }
 
-// startSurveyed starts a cluster from the binaries in bin. It uses the bench binary from there too, because releases
-// differ in how a node shows that it is ready.
+// startSurveyed starts a cluster from the binaries in bin.
 func startSurveyed(t *testing.T, bin string) surveyed {
 	dir := t.TempDir()
 	port := freePorts(t, 7)
@@ -39,33 +38,22 @@ func startSurveyed(t *testing.T, bin string) surveyed {
 		}
 	})
 
-	// The metrics port is set through the environment, which a release without node metrics ignores.
-	start := commandOf(bin, "bench cluster", "--detach", "--dir", dir, "--port", strconv.Itoa(port), "--http", address(3))
-	start.Env = append(os.Environ(), "TANDEM_BENCH_METRICS_PORT="+strconv.Itoa(port+4))
+	start := commandOf(bin, "tandem dev", "--detach", "--dir", dir, "--indexes=", "--port", strconv.Itoa(port),
+		"--http", address(3), "--metrics-port", strconv.Itoa(port+4))
 	if out, err := start.CombinedOutput(); err != nil {
-		t.Fatalf("bench cluster: %v\n%s", err, out)
+		t.Fatalf("tandem dev: %v\n%s", err, out)
 	}
 
-	c := surveyed{gateway: "http://" + address(3), nodeMetrics: "http://" + address(4) + "/metrics", node: address(0)}
-
-	// The first release's bench returns before the shards have leases.
-	deadline := time.Now().Add(patience)
-	for sendSurveyed("GET", c.gateway+"/api/user/count", "", "").status != http.StatusOK {
-		if time.Now().After(deadline) {
-			t.Fatalf("the cluster did not serve requests within %v", patience)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-
-	return c
+	return surveyed{gateway: "http://" + address(3), nodeMetrics: "http://" + address(4) + "/metrics", node: address(0)}
 }
 
-// surveyCluster returns what a running cluster offers over REST, in its metrics and on a node's text port.
+// surveyCluster returns what a running cluster offers over REST, in its metrics and on a node's port.
 func surveyCluster(t *testing.T, c surveyed) offers {
 	found := offers{}
 	addExchanges(found, c)
 	addDescription(t, found, c)
-	addTextPort(found, c)
+	addTextCommands(found, c)
+	addWireClient(t, found, c)
 	addMetrics(found, "gateway", c.gateway+"/metrics")
 	addMetrics(found, "node", c.nodeMetrics)
 
@@ -109,8 +97,8 @@ func surveyedUser(id string) string {
 }
 
 // exchanges are the requests of a survey, in order, each with the status that shows that a build supports it. They
-// leave no user behind, but two indexes and a unique constraint. Add entries when a release has a new route; the
-// recorded lists depend on the existing ones.
+// leave no user behind, but two indexes and a unique constraint. Each follows the user docs. Add entries when a
+// release has a new route; the recorded list depends on the existing ones.
 var exchanges = []struct {
 	method, path, header, body string
 	status                     int
@@ -190,7 +178,8 @@ var exchanges = []struct {
 	{"GET", "/livez", "", "", 200},
 	{"GET", "/readyz?verbose", "", "", 200},
 	{"GET", "/status", "", "", 200},
-	{"GET", "/session.json", "", "", 200},
+	{"GET", "/docs", "", "", 200},
+	{"GET", "/openapi.yaml", "", "", 200},
 	{"GET", "/metrics", "", "", 200},
 	{"HEAD", "/metrics", "", "", 200},
 	{"GET", "/admin/nodes", "", "", 200},
@@ -218,7 +207,7 @@ func addExchanges(found offers, c surveyed) {
 		found.add(prefix)
 		for name := range response.header {
 			if !slices.Contains(transportHeaders, name) {
-				found.add(prefix, "header", name)
+				found.add(prefix, "header", strings.Replace(name, "Etag", "ETag", 1)) // as the docs spell it
 			}
 		}
 
@@ -255,7 +244,7 @@ func addFields(found offers, path string, value any) {
 }
 
 // addDescription adds the routes of the gateway's OpenAPI description, with their parameters and statuses. Other tests
-// check the gateway against its description. The first release had no description.
+// check the gateway against its description.
 func addDescription(t *testing.T, found offers, c surveyed) {
 	response := sendSurveyed("GET", c.gateway+"/openapi.json", "", "")
 	if response.status != http.StatusOK {
@@ -270,9 +259,7 @@ func addDescription(t *testing.T, found offers, c surveyed) {
 		Paths      map[string]map[string]json.RawMessage
 		Components struct{ Parameters map[string]parameter }
 	}
-	complete, err := gatewaytest.CompleteDescription(response.body)
-	succeed(t, err)
-	succeed(t, json.Unmarshal(complete, &description))
+	succeed(t, json.Unmarshal(response.body, &description))
 
 	for path, item := range description.Paths {
 		for method, text := range item {
@@ -299,43 +286,35 @@ func addDescription(t *testing.T, found offers, c surveyed) {
 	}
 }
 
-// addTextPort adds the commands that a node's HELP lists, and the fields of their responses.
-func addTextPort(found offers, c surveyed) {
-	ask := func(line string) (value any) {
-		text, _ := dev.Query(c.node, line) // on failure the text is empty, so nothing is recorded
-		_ = json.Unmarshal([]byte(text), &value)
-		return value
-	}
-
-	help, _ := ask("HELP").(map[string]any)
+// addTextCommands adds the commands that a node's HELP lists. The docs do not show the fields of their responses.
+func addTextCommands(found offers, c surveyed) {
+	var help map[string]any
+	text, _ := dev.Query(c.node, "HELP") // on failure the text is empty, so nothing is recorded
+	_ = json.Unmarshal([]byte(text), &help)
 	for usage := range help {
 		found.add("text", strings.Fields(usage)[0])
 	}
+}
 
-	// GET, LIST and WAL need a user in a shard that the node leads: db-0 leads shard 0.
-	id := ""
-	for n := 0; id == ""; n++ {
-		if s, _ := shard.ShardOf(rig.DefaultLayout, strconv.Itoa(n)); s == 0 {
-			id = strconv.Itoa(n)
-		}
-	}
-	sendSurveyed("POST", c.gateway+"/api/user/", "", surveyedUser(id))
-	defer sendSurveyed("DELETE", c.gateway+"/api/user/"+id, "", "")
+// documentedHello is the first frame of the client in docs/internals/wire.md. It chooses a protocol, whose other frames
+// the golden bytes of package wire keep as they are.
+const documentedHello = "ce0000002f930101dc00110707a674616e64656da6636c69656e74a3617070a0c400cff32a345b60dc6f57180000000000009000"
 
-	for _, line := range []string{"PING", "READY", "STATUS", "VIEW", "SHARDS", "GET " + id, "COUNT", "LIST 0 1", "REPAIR",
-		"WAL 0 1 1", "CONNS", "DIGEST 0", "VERIFY 0", "PURGE survey", "NODES", "MOVES", "INDEX LIST", "INDEX SAMPLE",
-		"CHANGE DRYRUN ADD db-3 127.0.0.1:9", "UNIQUE LIST", "UNIQUE SAMPLE email", "COPIES", "PRIVATE LIST",
-		"INDEX ESTIMATE name"} {
-		value := ask(line)
-		if fields, _ := value.(map[string]any); fields["error"] == nil {
-			command := strings.Fields(line)[0]
-			if command == "INDEX" || command == "UNIQUE" || command == "PRIVATE" { // their subcommands have different responses
-				command = line
-			}
-			addFields(found, "text "+command+" field ", value)
-		}
+// addWireClient adds documentedHello if a node welcomes it.
+func addWireClient(t *testing.T, found offers, c surveyed) {
+	hello, err := hex.DecodeString(documentedHello)
+	succeed(t, err)
+	conn, err := net.Dial("tcp", c.node)
+	succeed(t, err)
+	defer conn.Close()
+
+	succeed(t, conn.SetDeadline(time.Now().Add(patience)))
+	_, err = conn.Write(hello)
+	succeed(t, err)
+	body, _ := wire.ReadFrame(bufio.NewReader(conn), nil) // empty if the node hangs up
+	if len(body) > 1 && wire.Kind(body[1]) == wire.Welcome {
+		found.add("wire hello", documentedHello)
 	}
-	addFields(found, "text (unknown) field ", ask("UNKNOWN"))
 }
 
 var (

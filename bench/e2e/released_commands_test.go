@@ -1,49 +1,28 @@
 package e2e
 
 import (
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
 var (
-	commandHeading = regexp.MustCompile("(?m)^## .*`.*$")
-	shortFlag      = regexp.MustCompile(`(?m)^ +(-[a-zA-Z]), --`)
-	negatedFlag    = regexp.MustCompile(`(?m)^ +--\[no-\]([a-z-]+)`)
+	shortFlag   = regexp.MustCompile(`(?m)^ +(-[a-zA-Z]), --`)
+	negatedFlag = regexp.MustCompile(`(?m)^ +--\[no-\]([a-z-]+)`)
 )
 
 // surveyCommands returns the commands of a build, their flags, and the environment variable of each flag.
-func surveyCommands(t *testing.T, source, bin string) offers {
-	// In ad09b6c, --help does not list the subcommands of node and gateway, but its page of settings does. The first
-	// release has neither that page nor such subcommands, and the page has moved since.
-	page, err := os.ReadFile(filepath.Join(source, "docs", "reference", "settings.md"))
-	if errors.Is(err, os.ErrNotExist) {
-		page, err = os.ReadFile(filepath.Join(source, "docs", "settings.md"))
-	}
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		t.Fatal(err)
-	}
-
+func surveyCommands(t *testing.T, bin string) offers {
 	var commands []string
-	for _, heading := range commandHeading.FindAllString(string(page), -1) {
-		for _, m := range inBackticks.FindAllStringSubmatch(heading, -1) {
-			commands = append(commands, m[1])
-		}
-	}
-	for _, program := range []string{"node", "gateway", "bench"} {
+	for _, program := range []string{"node", "gateway", "bench", "tandem"} {
 		commands = append(commands, listedCommands(t, bin, program)...)
-	}
-	if _, err := os.Stat(filepath.Join(bin, "tandem")); err == nil { // the first two releases have no such program
-		commands = append(commands, listedCommands(t, bin, "tandem")...)
 	}
 
 	found := offers{}
-	for _, command := range slices.Compact(slices.Sorted(slices.Values(commands))) {
+	for _, command := range commands {
 		out, err := commandOf(bin, command, "--help").Output()
 		help := string(out)
 		if err != nil || !strings.HasPrefix(help, "Usage: "+command) {

@@ -21,51 +21,35 @@ import (
 // publicName matches the name of a metric or of an environment variable.
 var publicName = regexp.MustCompile(`^(?:tandem_[a-z_]+[a-z]|TANDEM_[A-Z_]+[A-Z])$`)
 
-// programOf maps a directory to the name under which its literals are listed. The gateway's binary includes the command
-// line, its client and the aggregator, and wire/textapi declares the JSON that a node prints.
-var programOf = map[string]string{
-	"node": "node", "wire/textapi": "node",
-	"gateway": "gateway", "cli": "gateway", "client": "gateway", "aggregator": "gateway",
-	"internal/cli": "gateway", "internal/kafka": "gateway",
-	"internal/dev": "gateway", // where earlier releases have internal/cli/dev
-	"wire":         "wire", "internal/proc": "wire",
-	"bench": "bench",
-}
-
-// surveySources returns what only the sources show: the exported names of the public packages, and the JSON fields,
+// surveySources returns what only the sources show: the exported names of the client packages, and the JSON fields,
 // metrics and variables that a healthy cluster may not show.
 func surveySources(t *testing.T, source string) offers {
 	found := offers{}
 
-	for dir, program := range programOf {
-		err := filepath.WalkDir(filepath.Join(source, dir), func(path string, entry fs.DirEntry, err error) error {
-			if entry == nil && dir != program { // a release may lack the directory
-				return nil
-			}
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-				return err
-			}
-
-			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-			if err == nil {
-				addLiterals(found, program, file)
-			}
-			return err
-		})
-		succeed(t, err)
-	}
-
-	for _, name := range []string{"wire", "shard", "client", "client/httpapi"} {
-		if _, err := os.Stat(filepath.Join(source, name)); err == nil { // the first three releases have no client
-			addExports(found, importPackage(t, source, "tandem/"+name))
+	succeed(t, fs.WalkDir(os.DirFS(source), ".", func(path string, _ fs.DirEntry, err error) error {
+		if path == "bin" || path == "bench" {
+			return fs.SkipDir
 		}
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+
+		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(source, path), nil, parser.SkipObjectResolution)
+		if err == nil {
+			addLiterals(found, file)
+		}
+		return err
+	}))
+
+	for _, name := range []string{"client", "client/clienttest", "client/httpapi"} {
+		addExports(found, importPackage(t, source, "tandem/"+name))
 	}
 
 	return found
 }
 
 // addLiterals adds the JSON tags of a file, and the metrics and variables that it names.
-func addLiterals(found offers, program string, file *ast.File) {
+func addLiterals(found offers, file *ast.File) {
 	ast.Inspect(file, func(n ast.Node) bool {
 		literal, ok := n.(*ast.BasicLit)
 		if !ok || literal.Kind != token.STRING {
@@ -77,7 +61,7 @@ func addLiterals(found offers, program string, file *ast.File) {
 			found.add("name", text)
 		}
 		if field, _, _ := strings.Cut(reflect.StructTag(text).Get("json"), ","); field != "" && field != "-" {
-			found.add("tag", program, field)
+			found.add("tag", field)
 		}
 		return true
 	})
@@ -149,25 +133,5 @@ func typeText(t types.Type, p *types.Package) string {
 		t = types.NewSignatureType(nil, nil, nil, unnamed(f.Params()), unnamed(f.Results()), f.Variadic())
 	}
 
-	text := types.TypeString(t, types.RelativeTo(p))
-
-	return qualifiedName.ReplaceAllStringFunc(text, func(name string) string { return nameIn(p, name) })
-}
-
-// qualifiedName matches a type of another of our packages.
-var qualifiedName = regexp.MustCompile(`tandem/[\w/]+\.\w+`)
-
-// nameIn returns the alias that a package has kept for a type that has moved to a subpackage, or else the given name.
-func nameIn(p *types.Package, qualified string) string {
-	for _, name := range p.Scope().Names() {
-		alias, ok := p.Scope().Lookup(name).(*types.TypeName)
-		if !ok || !alias.IsAlias() || !strings.HasPrefix(qualified, p.Path()+"/") {
-			continue
-		}
-		if types.Unalias(alias.Type()).String() == qualified {
-			return name
-		}
-	}
-
-	return qualified
+	return types.TypeString(t, types.RelativeTo(p))
 }

@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// Everything that a release offered must keep working. testdata/released has a list for each release, with one line for
-// each feature that the release introduced. This build must offer every line that is not in withdrawn.txt.
-// CONTRIBUTING.md ("Releases") explains how to record a list.
+// A program that follows the user docs of the last release keeps working. testdata/released has that release's list,
+// with one line for each interface that those docs show. This build must offer every line that is not withdrawn.
+// CONTRIBUTING.md ("Releases") explains how to record the list.
 
 var recordRelease = flag.String("released.record", "",
 	"the commit whose list of interfaces TestRecordRelease writes; make build-release must have built it")
 
 const (
-	releasedDir   = "../testdata/released"
-	withdrawnList = "withdrawn.txt"
+	releasedDir   = "../testdata/released/"
+	withdrawnList = releasedDir + "withdrawn.txt"
 )
 
 // offers is a set of lines, each of which names one thing that a build offers.
@@ -33,65 +33,44 @@ func (o offers) add(words ...string) {
 // listedLines returns the lines of a list, without comments.
 func listedLines(t *testing.T, path string) []string {
 	text, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 
 	return slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool {
 		return line == "" || strings.HasPrefix(line, "#")
 	})
 }
 
-// releasedLines returns the lines of all releases, each with the commit that offered it first.
-func releasedLines(t *testing.T) map[string]string {
-	paths, err := filepath.Glob(filepath.Join(releasedDir, "*.txt"))
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	lines := map[string]string{}
-	for _, path := range paths {
-		if name := filepath.Base(path); name != withdrawnList {
-			for _, line := range listedLines(t, path) {
-				lines[line] = strings.TrimSuffix(name, ".txt")
-			}
-		}
-	}
-
-	return lines
-}
-
 func TestReleasedInterfacesAreKept(t *testing.T) {
 	t.Parallel()
-	if err := buildAll(); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, buildAll())
 
-	missing := releasedLines(t)
-	if len(missing) == 0 {
-		t.Fatalf("%s has no lists", releasedDir)
+	lists, err := filepath.Glob(releasedDir + "[0-9a-f]*.txt")
+	if err != nil || len(lists) != 1 {
+		t.Fatalf("got the lists %v (error: %v), want only that of the last release", lists, err)
 	}
-	for _, line := range listedLines(t, filepath.Join(releasedDir, withdrawnList)) {
-		if missing[line] == "" {
-			t.Errorf("%s lists a feature that no release offered: %s", withdrawnList, line)
+	missing := listedLines(t, lists[0])
+	for _, words := range listedLines(t, withdrawnList) {
+		before := len(missing)
+		missing = slices.DeleteFunc(missing, func(line string) bool { return strings.HasPrefix(line+" ", words+" ") })
+		if len(missing) == before {
+			t.Errorf("%s has a line that withdraws nothing: %s", withdrawnList, words)
 		}
-		delete(missing, line)
 	}
 
 	offered := surveySources(t, "../..")
-	maps.Copy(offered, surveyCommands(t, "../..", binaries))
-	isOffered := func(line, _ string) bool { return offered[line] || isHiddenFlag(binaries, line) }
+	maps.Copy(offered, surveyCommands(t, binaries))
+	isOffered := func(line string) bool { return offered[line] || isHiddenFlag(binaries, line) }
 
 	// Some fields and metrics appear only once the gateway has heard from every node.
 	running := startSurveyed(t, binaries)
 	for deadline := time.Now().Add(patience); len(missing) > 0 && time.Now().Before(deadline); {
 		maps.Copy(offered, surveyCluster(t, running))
-		maps.DeleteFunc(missing, isOffered)
+		missing = slices.DeleteFunc(missing, isOffered)
 		time.Sleep(100 * time.Millisecond)
 	}
 
-	for _, line := range slices.Sorted(maps.Keys(missing)) {
-		t.Errorf("a feature offered since %s is missing: %s", missing[line], line)
+	for _, line := range missing {
+		t.Errorf("the last release documented this, but it is missing: %s", line)
 	}
 }
 
@@ -102,9 +81,7 @@ func TestRecordRelease(t *testing.T) {
 	}
 
 	source, err := filepath.Abs(filepath.Join("..", "..", "bin", "release-"+*recordRelease))
-	if err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, err)
 	bin := filepath.Join(source, "bin")
 
 	// Record only what appears in every survey: a transient state, such as a node that is not ready, is not part of the
@@ -126,17 +103,12 @@ func TestRecordRelease(t *testing.T) {
 	// Whether a feed's checkpoint has this field depends on timing. Its JSON tag is recorded anyway.
 	maps.DeleteFunc(offered, func(line string, _ bool) bool { return strings.Contains(line, " field .current") })
 	maps.Copy(offered, surveySources(t, source))
-	maps.Copy(offered, surveyCommands(t, source, bin))
+	maps.Copy(offered, surveyCommands(t, bin))
 
-	for line, commit := range releasedLines(t) {
-		if commit != *recordRelease {
-			delete(offered, line)
-		}
-	}
+	pages := readUserDocs(t, source)
+	maps.DeleteFunc(offered, func(line string, _ bool) bool { return !isDocumented(pages, line) })
 
-	text := "# What " + *recordRelease + " offered and no earlier release did. Written by TestRecordRelease; do not edit.\n" +
+	text := "# What the user docs of " + *recordRelease + " show. Written by TestRecordRelease; do not edit.\n" +
 		strings.Join(slices.Sorted(maps.Keys(offered)), "\n") + "\n"
-	if err = os.WriteFile(filepath.Join(releasedDir, *recordRelease+".txt"), []byte(text), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	succeed(t, os.WriteFile(releasedDir+*recordRelease+".txt", []byte(text), 0o644))
 }

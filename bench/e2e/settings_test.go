@@ -14,9 +14,8 @@ import (
 type flagRow struct{ env, def string }
 
 var (
-	helpFlag    = regexp.MustCompile(`^ +(?:-[a-zA-Z], )?--(\[no-\])?([a-z-]+)(?:=(.*?))?(?:  +|$)`)
-	helpEnv     = regexp.MustCompile(`\(\$([A-Z_]+)\)`)
-	inBackticks = regexp.MustCompile("`([^`]*)`")
+	helpFlag = regexp.MustCompile(`^ +(?:-[a-zA-Z], )?--(\[no-\])?([a-z-]+)(?:=(.*?))?(?:  +|$)`)
+	helpEnv  = regexp.MustCompile(`\(\$([A-Z_]+)\)`)
 )
 
 // helpDefault returns the default that --help shows after a flag's equals sign, or "" for a placeholder. In a default,

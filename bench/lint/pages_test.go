@@ -127,28 +127,19 @@ func unlistedPages(tree map[string]string) (problems []string) {
 	return problems
 }
 
-// releaseList matches the file that records the interfaces of a release, and captures its shortest commit hash.
-var releaseList = regexp.MustCompile(`^bench/testdata/released/([0-9a-f]{7})[0-9a-f]*\.txt$`)
-
-// releaseRow matches a row in the upgrade guide's table, and captures the version if it is released.
-var releaseRow = regexp.MustCompile(`(?m)^\| (v[\d.]+) \|`)
+// releaseRow matches a row in the upgrade guide's table if it is released, and captures its version and its shortest
+// commit hash.
+var releaseRow = regexp.MustCompile(`(?m)^\| (v[\d.]+) \|[^|]*\| ([0-9a-f]{7})`)
 
 // strayReleases reports pages that name a past release. Only the upgrade guide and the changelog may do that, and the
 // changelog names commits only in its headings. Code may name the release that it is compatible with.
 func strayReleases(tree map[string]string) (problems []string) {
-	var releases []string
-	for name := range tree {
-		if m := releaseList.FindStringSubmatch(name); m != nil {
-			releases = append(releases, m[1])
-		}
+	var versions, releases []string
+	for _, m := range releaseRow.FindAllStringSubmatch(tree["docs/upgrade.md"], -1) {
+		versions, releases = append(versions, m[1]), append(releases, m[2])
 	}
 	if len(releases) == 0 {
-		return []string{"bench/testdata/released: no releases found"}
-	}
-
-	var versions []string
-	for _, m := range releaseRow.FindAllStringSubmatch(tree["docs/upgrade.md"], -1) {
-		versions = append(versions, m[1])
+		return []string{"docs/upgrade.md: no releases found"}
 	}
 
 	for name, text := range tree {
@@ -241,16 +232,14 @@ func TestPagesFindsProblems(t *testing.T) {
 		"README.md":    "[`a`](docs/upgrade.md#a-nodes-data-1) [b](deploy/) [c](https://example.org) `f[i](x)` ![d](d.png)",
 		"CHANGELOG.md": "## abcdef12\n\nUnlike 1234567, and v0.1.0.",
 		"docs/upgrade.md": "# A node's `data`\n## A node's data\n<a id=\"r1\"></a> [a](#r1) [b](#comment) abcdef12\n" +
-			"```sh\n# comment\n[c](code)\n```\n| v0.2.0-dev | |\n| v0.1.0 | |\n",
+			"```sh\n# comment\n[c](code)\n```\n| v0.2.0-dev | |\n| v0.1.0 | | abcdef12 |\n| v0.0.1 | | 1234567 |\n",
 		"docs/lost.md":       "# abcdef1\n[a](../README.md) [b](CHANGELOG.md) v0.1.0 v0.2.0-dev",
 		"docs/README.md":     "[a](upgrade.md#r1) [b](internals/rules.md#retries) [c](internals/rules.md#r1)",
 		"deploy/alerts.yaml": "# See docs/upgrade.md#r1, docs/upgrade.md#r2 and docs/gone.md. For abcdef12.",
 		"bin/old.md":         "[a](gone)",
 
-		"docs/internals/rules.md":              "# Retries\n## R1\n[a](#r1)",
-		"bench/testdata/README.md":             "abcdef12",
-		"bench/testdata/released/abcdef12.txt": "",
-		"bench/testdata/released/1234567.txt":  "",
+		"docs/internals/rules.md":  "# Retries\n## R1\n[a](#r1)",
+		"bench/testdata/README.md": "abcdef12",
 	} {
 		dir[name] = &fstest.MapFile{Data: []byte(text)}
 	}

@@ -2,5 +2,5 @@
 // the one reader of the change feed.
 //
 // Applications should use package client, which builds on it. Tandem's own tools use it directly, for the admin routes
-// and for users and feeds as raw JSON. Like client's, its released names keep working.
+// and for users and feeds as raw JSON. Only the names that docs/client.md shows keep working in the next release.
 package httpapi
