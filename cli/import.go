@@ -13,7 +13,7 @@ type importFlags struct {
 	File        string   `arg:"" help:"File to read, or - for standard input."`
 	From        string   `help:"System that exported the file: auth0, firebase, keycloak, cognito, supabase, clerk, kratos, django or pocketbase. Keeps ids, names, times and all other fields, and makes credentials private." enum:",auth0,firebase,keycloak,cognito,supabase,clerk,kratos,django,pocketbase" default:"" placeholder:"SYSTEM" env:"-"`
 	Format      string   `help:"ndjson, json, csv, tsv or xlsx. The default is detected from the content." enum:",ndjson,json,csv,tsv,xlsx" default:"" placeholder:"FORMAT"`
-	Encoding    string   `help:"Encoding of the file, such as windows-1251. UTF-8, UTF-16 and Windows-1252 are detected." placeholder:"NAME"`
+	Encoding    string   `help:"Encoding of the file, such as windows-1252, unless it has a byte order mark. The default is UTF-8." placeholder:"NAME"`
 	Map         []string `help:"Where the id, name, email, group, attributes, time created or, with --from, password is: a column as in 'name=Full name', a path as in email=contact.mail, or several as in name=first+last. 'id=' ignores the file's ids. Repeatable." placeholder:"FIELD=COLUMN"`
 	Columns     []string `help:"Titles for a table that has no header, such as id,name,email." placeholder:"TITLE" env:"-"`
 	Array       string   `help:"Path of the users in a JSON document, such as data.people. The default is detected." placeholder:"PATH" env:"-"`

@@ -13,7 +13,6 @@ func TestMalformedLineDoesNotAffectOthers(t *testing.T) {
 	for _, c := range []struct{ format, text, rejected string }{
 		{"csv", "\uFEFF" + header + "n,e\r\nn,e,007\r\n", `wrong number of fields","user":"n,e"`},
 		{"csv", header + "\"ab,e,1\nn,e,+7", `"line":2`},
-		{"csv", header + "\xfc,e,1\né,e,1", `"base64":"/CxlLDE="`},
 		{"ndjson", strings.Repeat("1", 1<<20+1) + "\n" + last, "expected at most"},
 		{"ndjson", last + "\n7", "fields; expected an object"},
 		{"ndjson", last + `,"if_none_match":"*"` + "\n" + last, "expected a JSON object"},

@@ -84,9 +84,7 @@ func headerCandidates(text codec.Text, lines int) (candidates []candidate, start
 
 			row := candidate{line: line}
 			for _, cell := range cells {
-				charset := *text.Charset // a copy, so that decoding a possible header does not set the file's charset
-				title, _ := codec.Decode(&charset, []byte(cell.Text))
-				row.titles = append(row.titles, string(title))
+				row.titles = append(row.titles, cell.Text)
 			}
 			candidates = append(candidates, row)
 			starts = append(starts, rowsStart{offset + size, separator})
@@ -112,6 +110,9 @@ func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, n
 			}
 			if err == codec.ErrGap {
 				err = fmt.Errorf("line %d: %w", line, err)
+			}
+			if err == nil {
+				err = codec.CheckEncoding(text, line, row.Raw)
 			}
 			if err != nil {
 				return entry{}, err
@@ -150,9 +151,6 @@ func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, n
 			if row.Malformed == nil {
 				row.Malformed = checkWidth(r, t.header, line, len(row.Cells), width)
 			}
-			if row.Malformed == nil {
-				row.Cells, row.Malformed = decodeRow(r, text, dialect, line, row)
-			}
 			if row.Malformed != nil {
 				return entry{Record: Record{Line: line, Text: bytes.Clone(raw), Malformed: row.Malformed}}, nil
 			}
@@ -167,20 +165,6 @@ func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, n
 
 		return entry{}, errEmptyLines
 	}
-}
-
-// decodeRow returns the cells of a row as UTF-8.
-func decodeRow(r reading, text codec.Text, dialect codec.Dialect, line int, row codec.Row) (
-	[]codec.Cell, error) {
-	decoded, err := codec.Decode(text.Charset, row.Raw)
-	if err != nil || len(decoded) == len(row.Raw) {
-		return row.Cells, err
-	}
-
-	note(r, noteWindows1252, line, accented.Find(decoded))
-	cells, _, err := codec.SplitRow(decoded, dialect, true)
-
-	return cells, err
 }
 
 // noteSyntax warns if quotes join several lines into one row although the first line looks like a complete row.

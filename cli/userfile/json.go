@@ -48,6 +48,9 @@ func readLines(r reading, text codec.Text) entryReader {
 			if err == codec.ErrGap {
 				err = fmt.Errorf("line %d: %w", line, err)
 			}
+			if err == nil {
+				err = codec.CheckEncoding(text, line, raw)
+			}
 			if err != nil {
 				return entry{}, err
 			}
@@ -106,6 +109,9 @@ func readDocument(r reading, text codec.Text, s shape) entryReader {
 		start := decoder.InputOffset() - int64(len(value))
 		line += codec.CountLines(unread.Next(int(start-offset)), text.CREndings)
 		offset = start
+		if err := codec.CheckEncoding(text, line, value); err != nil {
+			return entry{}, err
+		}
 
 		// Give each user a higher line number than the previous one, even if they share a line, so that an import can
 		// resume between them with --first.
@@ -124,16 +130,8 @@ func objectEntry(r reading, text codec.Text, o *objects, line int, key string, r
 		return e
 	}
 
-	decoded, err := codec.Decode(text.Charset, e.Text)
-	if err != nil {
-		e.Malformed = err
-		return e
-	}
-	if len(decoded) != len(raw) {
-		note(r, noteWindows1252, line, accented.Find(decoded))
-	}
-
-	all, err := members.Read(&o.decoder, decoded)
+	object := e.Text
+	all, err := members.Read(&o.decoder, object)
 	if faults := api.AttributeFaults(err, "/attributes"); faults != nil {
 		e.Invalid = errors.New(faults[0].Field + ": " + faults[0].Detail)
 	} else if err != nil {
@@ -157,15 +155,15 @@ func objectEntry(r reading, text codec.Text, o *objects, line int, key string, r
 	layout := layoutOf(r, o, all)
 	if key != "" && layout.Columns[fields.ID] < 0 && members.Index(all, "id") < 0 {
 		all = slices.Insert(all, 0, members.Member{Name: "id", Value: members.Quote(key)})
-		layout, decoded = layoutOf(r, o, all), members.Object(all)
+		layout, object = layoutOf(r, o, all), members.Object(all)
 	}
-	e.Text, e.Invalid = decoded, layout.Err
+	e.Text, e.Invalid = object, layout.Err
 	if e.Invalid != nil {
 		return e
 	}
 
 	e.all, e.layout = all, layout
-	e.user, e.Original = fields.Convert(all, layout, r.rules, false), decoded
+	e.user, e.Original = fields.Convert(all, layout, r.rules, false), object
 	if name := e.user.Text[fields.Name]; strings.Trim(name, " ") != name {
 		note(r, noteSpacesKept, line, "", name)
 	}
@@ -173,7 +171,7 @@ func objectEntry(r reading, text codec.Text, o *objects, line int, key string, r
 		note(r, noteEmailSpaces, line, email)
 	}
 	if hadDerivedID(&e.user) {
-		e.FormerID = hashID(line, decoded)
+		e.FormerID = hashID(line, object)
 	}
 
 	return e

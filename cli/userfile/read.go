@@ -33,7 +33,7 @@ const maxEmptyLines = 1 << 21
 
 var errEmptyLines = fmt.Errorf("the file has more than %d consecutive empty lines", maxEmptyLines)
 
-// Options control how a file is read. An empty Format, Encoding, Decimal or Sheet is detected from the file.
+// Options control how a file is read. An empty Format, Decimal or Sheet is detected from the file.
 type Options struct {
 	Format    string
 	Encoding  string

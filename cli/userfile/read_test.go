@@ -151,15 +151,18 @@ func TestOrdinaryFiles(t *testing.T) {
 			"CR":           replace(c.text, "\n", "\r"),
 			"gzip":         gzipped(c.text),
 			"UTF-16 BOM":   encoded(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), c.text),
-			"UTF-16LE":     encoded(unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), c.text),
-			"UTF-16BE":     gzipped(encoded(unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM), c.text)),
-			"Windows-1252": encoded(charmap.Windows1252, replace(c.text, "\uFEFF", "")),
+			"UTF-16BE BOM": gzipped(encoded(unicode.UTF16(unicode.BigEndian, unicode.UseBOM), c.text)),
+			"utf-16le":     encoded(unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), c.text),
+			"windows-1252": encoded(charmap.Windows1252, replace(c.text, "\uFEFF", "")),
 		} {
-			got := readText(t, text, c.options)
-			want := min(len(c.note), 1)
-			if storage == "Windows-1252" {
-				want++
+			options := c.options
+			if strings.HasSuffix(storage, "BOM") {
+				options.Encoding = "koi8-r" // the mark overrides it
+			} else if strings.Contains(storage, "-") {
+				options.Encoding = storage
 			}
+			got := readText(t, text, options)
+			want := min(len(c.note), 1)
 			if !sameUsers(got.users, plainUsers) || !strings.Contains(got.said, c.note) ||
 				strings.Count(got.said, "\n") != want {
 				t.Errorf("%s, %s: %+v", name, storage, got)
@@ -201,12 +204,6 @@ func TestNothingIsMisreadSilently(t *testing.T) {
 		"shifted later row":      {"group,name,email,city\n1,n,e,\n1,x,y,e,\n", 1, "rejected 3: expected 4 values"},
 		"ambiguous later header": {titles + good + "name,E-Mail,Email,group\nn,a,b,1\n", 1, "error: line 3: both"},
 		"empty":                  {"", 0, "no users"},
-		"late Windows-1252":      {ascii + "a,Bj\xf6rn,e,1\n", 2001, "Björn"},
-		"late mixture":           {ascii + "a,Björn,e,1\nb,Bj\xf6rn,e,1\n", 2001, "rejected 2003: expected UTF-8"},
-		"UTF-8 in 1252":          {titles + "a,\xe9,e,1\nb,\xe9,e,1\nc,é,e,1\n", 2, "rejected 4: the line looks like"},
-		"Cyrillic":               {encoded(charmap.Windows1251, titles+"a,Ян,e,1\nb,Ольга,e,1\n"), 0, "--encoding"},
-		"Macintosh":              {encoded(charmap.Macintosh, titles+"a,Renée,e,1\n"), 0, "--encoding"},
-		"half a character":       {"\xff\xfe" + encoded(unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), plainCSV) + "a", 2, "rejected 4"},
 		"cut gzip":               {gzipped(plainCSV)[:len(gzipped(plainCSV))-4], 2, "error: decompress gzip"},
 		"cut array":              {"[\n" + first + ",\n" + second[:20], 1, "error: line 3: malformed JSON"},
 		"unclosed array":         {"[" + first, 1, "error: line 1: malformed JSON"},
@@ -219,6 +216,43 @@ func TestNothingIsMisreadSilently(t *testing.T) {
 	} {
 		if got := readText(t, c.text, Options{}); len(got.users) != c.users || !strings.Contains(got.said, c.said) {
 			t.Errorf("%s: %d users, %s", name, len(got.users), got.said)
+		}
+	}
+}
+
+func TestNoEncodingIsGuessed(t *testing.T) {
+	ascii := strings.Repeat("g,"+strings.Repeat("n", 1000)+",e,1\n", 100)
+	line := `{"name":"` + strings.Repeat("n", 1000) + `","group":1}`
+	utf16 := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
+
+	for name, c := range map[string]struct {
+		text, encoding string
+		users          int
+		said           string
+	}{
+		"Czech":            {encoded(charmap.Windows1250, titles+"a,Al,e,1\nb,Jiří,e,1\n"), "", 0, "line 3"},
+		"named UTF-8":      {titles + "a,\xe9,e,1\n", "utf-8", 0, "line 2"},
+		"after a mark":     {"\uFEFF" + titles + "a,\xe9,e,1\n", "", 0, "line 2"},
+		"in a title":       {"id,name,email,group,Stra\xdfe\ra,n,e,1,x\r", "", 0, "line 1"},
+		"valid by chance":  {titles + "a,\xc2\xac\xce\xb0,e,1\nb,\xcd\xf5\xb7\xbc,e,1\n", "", 0, "line 3"}, // GBK
+		"late row":         {titles + ascii + "a,Bj\xf6rn,e,1\n" + ascii, "", 100, "line 102"},
+		"late line":        {strings.Repeat(line+"\n", 100) + "{\"name\":\"\xf6\"}\n" + line, "", 100, "line 101"},
+		"late element":     {"[" + strings.Repeat(line+",\n", 100) + "{\n\"name\":\"\xf6\"}]", "", 100, "line 102"},
+		"UTF-16 table":     {encoded(utf16, "\n"+titles+"a,n,e,1\n"), "", 0, "line 1"},
+		"UTF-16 JSON":      {encoded(utf16, second), "", 0, "line 1"},
+		"half a character": {"\xff\xfe" + encoded(utf16, plainCSV) + "a", "", 0, "line 4"},
+		"wrong name":       {titles + "a,\x81,e,1\n", "shift_jis", 0, "line 2"},
+	} {
+		got := readText(t, c.text, Options{Encoding: c.encoding})
+		if len(got.users) != c.users || !strings.Contains(got.said, "error: "+c.said) || !strings.Contains(got.said, "--encoding") {
+			t.Errorf("%s: %d users, %s", name, len(got.users), got.said)
+		}
+	}
+
+	for shift := range 3 { // the sample ends inside a character
+		text := titles + strings.Repeat("\n", shift) + strings.Repeat("a,"+strings.Repeat("\uFFFD", 1000)+",e,1\n", 30)
+		if got := readText(t, text, Options{}); len(got.users) != 30 {
+			t.Errorf("valid UTF-8: %s", got.said)
 		}
 	}
 }

@@ -44,9 +44,6 @@ type configFile struct {
 // secondDocument matches YAML with more than one document. The parser would silently ignore all but the first.
 var secondDocument = regexp.MustCompile(`(?m)^[^#%\s].*\n(.*\n)*---(\s|$)`)
 
-// notUTF8 is the character that parseYAML substitutes for bytes that are not valid UTF-8.
-const notUTF8 = "\ufffd"
-
 func loadConfigFile(r io.Reader) (kong.Resolver, error) {
 	file, ok := r.(*os.File)
 	if !ok {
@@ -80,9 +77,7 @@ func parseYAML(text []byte) (map[string]any, error) {
 		return nil, errors.New("a --- line starts another document, but only one is allowed")
 	}
 
-	// Replace invalid UTF-8, so that YAML comments may be in any encoding. flagValue rejects a value in which bytes
-	// were replaced.
-	text, err := yaml.YAMLToJSONStrict(bytes.ToValidUTF8(text, []byte(notUTF8)))
+	text, err := yaml.YAMLToJSONStrict(text)
 	if err != nil {
 		return nil, err
 	}
@@ -139,10 +134,6 @@ func (f configFile) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any
 // flagValue converts a value from the configuration file to what the flag's own parser takes. It rejects a number or a
 // boolean for a string setting, because YAML has already turned 1.10 into 1.1, 010 into 8 and no into false.
 func flagValue(flag *kong.Flag, value any) (any, error) {
-	if strings.Contains(fmt.Sprint(value), notUTF8) {
-		return nil, errors.New("the value is not in UTF-8, perhaps in Windows-1252; save the file as UTF-8")
-	}
-
 	kind := flag.Target.Kind()
 	list, isList := value.([]any)
 	_, isString := value.(string)

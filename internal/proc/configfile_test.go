@@ -73,7 +73,7 @@ func TestInvalidConfigFiles(t *testing.T) {
 		"nmae: a": `unknown setting "nmae"`, "ask: true": `unknown setting "ask"`, "config: x": `unknown setting "config"`,
 		"- a": "expected settings", "name: a\nname: b": "already set", "size: 1.5": "--size", "wait: 3": "--wait", "size: [1]": "--size",
 		"size: 1\n---\nsize: 2": "another document", "name:": `"name" has no value`, "name: 1.10": `"name": expected a string`,
-		"name: no": "put it in quotes", "name: [a, b]": "expected a single value", "name: Zo\xeb": "not in UTF-8",
+		"name: no": "put it in quotes", "name: [a, b]": "expected a single value", "name: Zo\xeb": "line 1 is binary or in another encoding",
 		"size: 1\nname:\u00a0a\nwait: 1s": "line 2 has a no-break space",
 		"places:\n- a: b":                 `expected a list of strings or a comma-separated string, found {"a":"b"}`,
 		"wait: 1s\nlinger: 2s":            `"linger" is the former name of "wait"`,
@@ -112,7 +112,7 @@ func TestConfigFilesAsPeopleSaveThem(t *testing.T) {
 	for _, text := range []string{
 		"ring: a,b\nplaces: x,z\nroles: k=v\nlog-level: WARN\n",
 		"\ufeff# mine\r\n---\r\nring: a, b\r\nplaces: x, z\r\nroles: {k: v}\r\n",
-		"# Zo\xeb\nring:\n  - a\n  - b\nplaces:\n- x\n- z\nroles: [k=v]",
+		"# Zoë\nring:\n  - a\n  - b\nplaces:\n- x\n- z\nroles: [k=v]",
 		"\xff\xfe" + strings.Join(strings.Split("ring: [a, b]\r\nplaces: [x, z]\r\nroles: k=v\r\n", ""), "\x00") + "\x00",
 	} {
 		var got struct {

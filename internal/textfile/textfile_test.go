@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/encoding/unicode/utf32"
 )
 
 func save(t *testing.T, text string) string {
@@ -23,9 +22,8 @@ func save(t *testing.T, text string) string {
 func TestEveryEncodingAndLineEndingGivesTheSameText(t *testing.T) {
 	const want = "# Zoë 🚲\nname: a\n"
 	encodings := []encoding.Encoding{encoding.Nop,
-		unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
-		utf32.UTF32(utf32.LittleEndian, utf32.IgnoreBOM), utf32.UTF32(utf32.BigEndian, utf32.IgnoreBOM)}
-	forms := []string{want, "\ufeff" + want, "\ufeff# Zoë 🚲\r\n\ufeffname: a\r\n", strings.ReplaceAll(want, "\n", "\r")}
+		unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)}
+	forms := []string{"\ufeff" + want, "\ufeff# Zoë 🚲\r\n\ufeffname: a\r\n", "\ufeff" + strings.ReplaceAll(want, "\n", "\r")}
 
 	for _, e := range encodings {
 		for _, form := range forms {
@@ -40,8 +38,8 @@ func TestEveryEncodingAndLineEndingGivesTheSameText(t *testing.T) {
 	}
 }
 
-func TestShortTextAndOtherEncodingsStayAsTheyAre(t *testing.T) {
-	for _, text := range []string{"", "a", "ab", "abc", "# Zo\xeb\n"} {
+func TestUTF8StaysAsItIs(t *testing.T) {
+	for _, text := range []string{"", "a", "ab", "abc", "# Zoë \ufffd\n"} {
 		if got, err := Read(save(t, text)); string(got) != text || err != nil {
 			t.Errorf("%q: found %q, %v", text, got, err)
 		}
@@ -49,11 +47,14 @@ func TestShortTextAndOtherEncodingsStayAsTheyAre(t *testing.T) {
 }
 
 func TestWhatIsNoTextIsRefused(t *testing.T) {
-	_, err := Read(save(t, "first\ns\x00e\x00"))
-	if err == nil || !strings.Contains(err.Error(), "f: line 2 is binary or in another encoding") {
-		t.Errorf("mixed encodings: %v", err)
+	for text, line := range map[string]string{"first\ns\x00e\x00": "2", "a\x00b\x00": "1", "a\r\n# Zo\xeb\n": "2",
+		"\ufeffa\n\n\xeb": "3", "\xff\xfe\x00\x00a\x00\x00\x00": "1"} {
+		_, err := Read(save(t, text))
+		if err == nil || !strings.Contains(err.Error(), "f: line "+line+" is binary or in another encoding") {
+			t.Errorf("%q: %v", text, err)
+		}
 	}
-	if _, err = Read("/dev/zero"); err == nil || !strings.Contains(err.Error(), "at most 64 MiB") {
+	if _, err := Read("/dev/zero"); err == nil || !strings.Contains(err.Error(), "at most 64 MiB") {
 		t.Errorf("an endless file: %v", err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"os"
 	"strconv"
 	"time"
-	"unicode/utf8"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -81,8 +80,7 @@ type rejectedLine struct {
 	Field  string         `json:"field,omitempty"` // for api.CodeNotUnique
 	Reason string         `json:"reason"`
 	User   jsontext.Value `json:"user"`
-	File   string         `json:"file"`             // the input file
-	Bytes  []byte         `json:"base64,omitempty"` // the raw line, if it is not UTF-8 and so does not fit in JSON
+	File   string         `json:"file"` // the input file
 
 	excerpt string // what a message may show of the user
 	isEdit  bool
@@ -265,9 +263,6 @@ func countBatch(p tracker, batch lineBatch, flags Flags) (tracker, []rejectedLin
 			}
 			if line.Original != nil {
 				entry.User = line.Original
-			}
-			if !utf8.Valid(line.Text) {
-				entry.Bytes = line.Text
 			}
 			rejected = append(rejected, entry)
 			continue

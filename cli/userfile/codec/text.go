@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"io"
 
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
 
@@ -15,7 +17,7 @@ import (
 const (
 	MaxRecord  = 1 << 20  // a longer record is rejected
 	MaxGap     = 64 << 20 // reading fails after this much text without a complete record
-	SampleSize = 64 << 10 // the format and encoding are detected from this much of the file's start
+	SampleSize = 64 << 10 // the format is detected from this much of the file's start
 )
 
 // ByteOrderMark starts many files that were saved on Windows.
@@ -36,15 +38,15 @@ var unsupported = map[string]string{
 	"%PDF-":            "a PDF document; export the data as CSV or JSON",
 }
 
-// Text is an open file. Reader returns UTF-8 if Charset is Converted, and otherwise text in the file's own encoding,
-// which Decode converts.
+// Text is an open file. What Reader returns is UTF-8 if it passes CheckEncoding.
 type Text struct {
 	Reader    *bufio.Reader
 	Sample    []byte // the start of the text
 	IsZip     bool   // if true, Reader returns a zip archive, not text, and no other field is set
 	CREndings bool   // a carriage return ends a line by itself
-	Charset   *Charset
-	gap       *int // bytes read since the last record
+
+	isConverted bool // from another encoding, whose invalid bytes become U+FFFD
+	gap         *int // bytes read since the last record
 }
 
 // ReaderFunc adapts a function to io.Reader.
@@ -52,9 +54,9 @@ type ReaderFunc func([]byte) (int, error)
 
 func (f ReaderFunc) Read(p []byte) (int, error) { return f(p) }
 
-// OpenText detects a file's compression, encoding and line ending, and returns its text. encoding names the file's
-// encoding, or is empty to detect it.
-func OpenText(in io.Reader, encoding string) (Text, error) {
+// OpenText detects a file's compression and line ending, and returns its text. The encoding is that of its byte order
+// mark, or else the named one, or else UTF-8.
+func OpenText(in io.Reader, encodingName string) (Text, error) {
 	sample, in := peek(in)
 	if bytes.HasPrefix(sample, []byte("\x1f\x8b")) {
 		unzipped, err := gunzip(in)
@@ -76,23 +78,18 @@ func OpenText(in io.Reader, encoding string) (Text, error) {
 		return Text{}, errors.New("the file is a tar archive; unpack it first")
 	}
 
-	decoder, charset, err := chooseEncoding(sample, encoding)
+	named, err := namedEncoding(encodingName)
 	if err != nil {
 		return Text{}, err
 	}
-	if charset == Undecided {
-		charset = guessCharset(sample)
-	}
-	if decoder != nil {
-		sample, in = peek(transform.NewReader(in, decoder))
-	}
+	isUTF16 := len(sample) > 0 && sample[0] >= 0xfe // such a byte can only start its byte order mark
+	sample, in = peek(transform.NewReader(in, unicode.BOMOverride(named.NewDecoder())))
 
-	text := Text{Sample: bytes.TrimPrefix(sample, []byte(ByteOrderMark)), Charset: &charset, gap: new(int)}
-	text.CREndings = hasCREndings(text.Sample)
+	text := Text{Sample: sample, CREndings: hasCREndings(sample), isConverted: isUTF16 || named != encoding.Nop,
+		gap: new(int)}
 	text.Reader = bufio.NewReaderSize(limitGap(in, text.gap), MaxRecord+len("\r\n"))
-	_, err = text.Reader.Discard(len(sample) - len(text.Sample))
 
-	return text, err
+	return text, checkSample(text)
 }
 
 // peek returns the first SampleSize bytes of a stream, and a reader of the whole stream. If reading the sample fails,

@@ -22,8 +22,8 @@ import (
 // Root is the path of a whole document.
 const Root = "."
 
-// Lenient has decoder options that accept invalid UTF-8 and duplicate names. Each user is checked for both later, so
-// that one bad user does not stop the reading of a whole document.
+// Lenient has decoder options that accept invalid UTF-8 and duplicate names. Each user is checked for both later, with
+// its line number.
 var Lenient = []jsontext.Options{jsontext.AllowInvalidUTF8(true), jsontext.AllowDuplicateNames(true)}
 
 // Rank says how likely a list is to have the users.
