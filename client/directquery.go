@@ -56,7 +56,7 @@ func (t directTransport) query(ctx context.Context, values url.Values, goal quer
 				continue
 			case router.StepLookup:
 				wave = router.LookupWave(r, wave, &j)
-				router.Do(r, wave, caller.Began)
+				router.Do(r, wave, j.WaveBegan)
 			}
 			j.Err = j.Read(r, &j)
 		}

@@ -6,19 +6,26 @@ import (
 	"slices"
 
 	"tandem/gateway/api"
+	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/shard/unique"
 	"tandem/wire"
 )
 
-// LookupWave is NextWave for the reads of the users who can have the ids and unique values that a query requires.
+// maxRestarts is how often a query starts over because a reservation has changed. Then a search serves it, so that
+// values which never stop changing cannot starve it.
+const maxRestarts = 8
+
+// LookupWave is NextWave for the reads of the users who can have the ids and unique values that a query requires, or for
+// the recheck of those values' reservations.
 func LookupWave(router *Router, last *Wave, j *Job) *Wave {
-	w := NextWave(last, len(j.plan.lookups))
+	w := NextWave(last, len(j.plan.lookups)+len(j.plan.rechecks))
 	w.Cancel = j.Cancel
-	w.Expires = j.caller.Began + int64(j.caller.Timeout)
+	w.Expires = min(j.WaveBegan+int64(j.caller.Timeout), j.Deadline)
 	j.wave = w
 
+	copy(w.Operations, j.plan.rechecks)
 	for i, l := range j.plan.lookups {
 		s, _ := shard.ShardOf(router.Layout, l.id)
 		op := &w.Operations[i]
@@ -41,6 +48,12 @@ func finishLookup(router *Router, j *Job) error {
 		return err
 	}
 
+	// A user can change from one alternative to another between their reads (rule R114).
+	isOneOfSeveral := hasAlternatives(&j.plan)
+	if isOneOfSeveral {
+		j.rechecks = rechecksOf(w)
+	}
+
 	q := j.query
 	var matcher *search.Matcher
 	if len(j.plan.rest.Terms) > 0 || q.Search.Order != "" { // a login by one field needs none
@@ -51,20 +64,16 @@ func finishLookup(router *Router, j *Job) error {
 	found := make([]string, 0, 2) // the ids of all matches
 	page := make([]ranked, 0, 2)  // the matches that follow the cursor
 	cursor := storedRank(router.Layout, q.After)
-	for i := range w.Operations {
-		got := w.Operations[i].Outcome.Message
-		if got.Result != wire.Found || slices.Contains(found, got.Record.ID) {
+	for _, user := range usersRead(make([]shard.Record, 0, 2), w, isOneOfSeveral) {
+		if slices.Contains(found, user.ID) || (matcher != nil && !search.Matches(matcher, &user)) {
 			continue
 		}
-		if matcher != nil && !search.Matches(matcher, (*shard.Record)(&got.Record)) {
-			continue
-		}
-		found = append(found, got.Record.ID)
+		found = append(found, user.ID)
 
 		if q.Search.Order != "" { // the matcher has applied the cursor
-			page = append(page, ranked{rank: bytes.Clone(matcher.Rank), user: got.Record})
-		} else if rank := storedRank(router.Layout, got.Record.ID); q.Offset == 0 && bytes.Compare(rank, cursor) > 0 {
-			page = append(page, ranked{rank: rank, user: got.Record})
+			page = append(page, ranked{rank: bytes.Clone(matcher.Rank), user: wire.Record(user)})
+		} else if rank := storedRank(router.Layout, user.ID); q.Offset == 0 && bytes.Compare(rank, cursor) > 0 {
+			page = append(page, ranked{rank: rank, user: wire.Record(user)})
 		}
 	}
 	j.Result.Total += uint64(len(found))
@@ -86,6 +95,75 @@ func finishLookup(router *Router, j *Job) error {
 	}
 
 	return nil
+}
+
+// hasAlternatives reports whether a user can satisfy a plan by a unique value at one time, and otherwise at another. An
+// id is no such alternative, because it never changes.
+func hasAlternatives(p *plan) bool {
+	values := 0
+	for _, l := range p.lookups {
+		if l.field != "" {
+			values++
+		}
+	}
+
+	return values > 1 || (values == 1 && p.others != nil)
+}
+
+// usersRead appends the users that a wave of lookups has found, and optionally the owners that lack their value.
+func usersRead(users []shard.Record, w *Wave, withFormer bool) []shard.Record {
+	for i := range w.Operations {
+		op := &w.Operations[i]
+		if op.Outcome.Message.Result == wire.Found {
+			users = append(users, shard.Record(op.Outcome.Message.Record))
+		}
+		if withFormer && op.unique != nil {
+			users = append(users, unique.FormerOwners(&op.unique.job)...)
+		}
+	}
+
+	return users
+}
+
+// rechecksOf returns the operations that read the reservations of a wave again.
+func rechecksOf(w *Wave) (rechecks []Operation) {
+	for i := range w.Operations {
+		if op := &w.Operations[i]; op.unique != nil {
+			recheck := &uniqueJob{job: unique.Recheck(&op.unique.job), bypassed: op.unique.bypassed}
+			rechecks = append(rechecks, Operation{Message: op.Message, lookup: recheck})
+		}
+	}
+
+	return rechecks
+}
+
+// startRechecks makes the rechecks the next step of a job that has its result.
+func startRechecks(j *Job) {
+	if j.lookedUp != nil { // the search has had a longer deadline than lookups have
+		j.WaveBegan = host.Clock()
+	}
+	j.plan = plan{source: FromUnique, step: StepLookup, rechecks: j.rechecks}
+	j.rechecks = nil
+}
+
+// finishRechecks keeps a job's result if none of its reservations has changed. Otherwise the job starts over.
+func finishRechecks(_ *Router, j *Job) error {
+	w := j.wave
+	w.Cancel = nil // later requests reuse the wave
+	if err := checkLookups(&j.Result, w); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(w.Operations, func(op Operation) bool { return op.Outcome.Message.Result == wire.Mismatch }) {
+		return nil
+	}
+
+	forgetLookups(j)
+	j.restarts++
+	if j.restarts == maxRestarts {
+		j.unsuitable = append(j.unsuitable, FromUnique)
+	}
+
+	return errReplan
 }
 
 // checkLookups returns the first error of a wave, and notes its timing and its nodes in a result.

@@ -33,3 +33,38 @@ func TestLookupFindsNobodyOnlyUnderItsRevision(t *testing.T) {
 		}
 	}
 }
+
+func TestRecheckNoticesEveryChangeOfAReservation(t *testing.T) {
+	knownAt := func(revision uint64) Known {
+		return Known{Views: make([]shard.View, 3), Constraints: &shard.Constraints{Revision: revision,
+			List: []shard.Constraint{{Field: shard.EmailField, State: shard.Verified}}}}
+	}
+	writtenAt := func(lsn uint64) *shard.Reply {
+		return &shard.Reply{Result: shard.Found, Record: shard.Record{Name: "ada", Epoch: 1, LSN: lsn}}
+	}
+
+	// The lookup's own second read must not hide a change.
+	lookup, _ := Step(Find(shard.EmailField, "ada@example.org"), knownAt(2), nil)
+	lookup, _ = after(lookup, knownAt(2), writtenAt(5))
+	lookup, _ = after(lookup, knownAt(2), &shard.Reply{Result: shard.Found, Record: shard.Record{ID: "ada"}})
+	lookup, _ = after(lookup, knownAt(2), writtenAt(6))
+	if former := FormerOwners(&lookup); len(former) != 1 || former[0].ID != "ada" {
+		t.Errorf("got the former owners %+v, want ada", former)
+	}
+
+	for name, c := range map[string]struct {
+		revision uint64
+		reply    *shard.Reply
+		want     shard.Result
+	}{
+		"unchanged":            {2, writtenAt(5), shard.Found},
+		"the same owner again": {2, writtenAt(6), shard.Mismatch},
+		"swept":                {2, &shard.Reply{Result: shard.Missing}, shard.Mismatch},
+		"other constraints":    {4, writtenAt(5), shard.Mismatch},
+	} {
+		job, _ := Step(Recheck(&lookup), knownAt(c.revision), nil)
+		if _, next := after(job, knownAt(c.revision), c.reply); next.Kind != 0 || next.Reply.Result != c.want {
+			t.Errorf("%s: got %+v, want the result %d", name, next, c.want)
+		}
+	}
+}

@@ -6,10 +6,11 @@ import "tandem/shard"
 type goal uint8
 
 const (
-	writing  goal = iota + 1 // write a user, with tokens for the values that it gains
-	finding                  // read the user that has a value
-	walking                  // make a reservation name an existing user, or find who else has the value
-	sweeping                 // remove the owners that do not have a reservation's value
+	writing    goal = iota + 1 // write a user, with tokens for the values that it gains
+	finding                    // read the user that has a value
+	rechecking                 // find out whether a reservation has changed since a lookup read it
+	walking                    // make a reservation name an existing user, or find who else has the value
+	sweeping                   // remove the owners that do not have a reservation's value
 )
 
 // Job is the state of a piece of work between two steps.
@@ -32,8 +33,16 @@ type Job struct {
 	owners  []string // of the reservation that was read last; a lookup removes those that it has asked
 	holders []string // those that have its value
 
-	constraint, sought string // of a lookup
-	vacant             bool   // it has found that no owner has the value
+	constraint, sought string         // of a lookup
+	vacant             bool           // it has found that no owner has the value
+	seen               version        // of the reservation, when it read the owners from it
+	former             []shard.Record // the owners that it has read, and that lack the value
+}
+
+// version identifies a state of a reservation. Its position is zero while there is no reservation.
+type version struct {
+	revision uint64 // of the constraints
+	shard.Position
 }
 
 // owner is a user that the reservation of a wanted value names.
@@ -61,6 +70,16 @@ func Written(id string) Job { return Job{goal: writing, asked: WriteUser, user: 
 // Unreserved if the named constraint is not verified.
 func Find(name, value string) Job {
 	return Job{goal: finding, constraint: name, sought: value}
+}
+
+// FormerOwners returns the users that a finished lookup has read, but that lack its value. Such a user may have changed
+// to another value that the same query seeks (rule R114).
+func FormerOwners(lookup *Job) []shard.Record { return lookup.former }
+
+// Recheck returns the job that reads the reservation of a finished lookup again. Its result is Found if that has not
+// changed, and otherwise Mismatch (rule R114).
+func Recheck(lookup *Job) Job {
+	return Job{goal: rechecking, constraint: lookup.constraint, sought: lookup.sought, seen: lookup.seen}
 }
 
 // Walk returns the job that reserves the value of an existing user. Its result has Holders.

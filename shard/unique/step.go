@@ -42,6 +42,8 @@ func Step(job Job, known Known, replies []shard.Reply) (Job, Next) {
 		next = onReserved(&job, replies)
 	case job.asked == Fence:
 		next = onFenced(&job, replies)
+	case job.goal == rechecking:
+		next = onRechecked(&job, &replies[0])
 	default:
 		next = onRead(&job, &replies[0])
 	}
@@ -126,6 +128,8 @@ func begin(job *Job, known Known) Next {
 			return Next{Reply: shard.Reply{Result: shard.Unreserved}}
 		}
 		return readReservation(job)
+	case rechecking:
+		return readReservation(job)
 	case sweeping:
 		return fenceAll(job)
 	case writing:
@@ -145,10 +149,17 @@ func readReservation(job *Job) Next {
 // was read, because nobody else can take it until the owner has given it up (rule R72). That holds only if the
 // constraint was not dropped meanwhile, so the reservation's leader is then asked again, under the same revision.
 func onRead(job *Job, reply *shard.Reply) Next {
+	if job.asked == ReadReservation && !job.vacant {
+		job.seen = versionIn(job, reply)
+	}
+
 	switch {
 	case job.asked == ReadUser:
 		if reply.Result == shard.Found && hasValue(&reply.Record, job.constraint, job.sought) {
 			return Next{Reply: *reply}
+		}
+		if reply.Result == shard.Found {
+			job.former = append(job.former, reply.Record)
 		}
 		job.owners = job.owners[1:]
 	case reply.Result == shard.Found && !job.vacant: // the first read of the reservation
@@ -163,4 +174,18 @@ func onRead(job *Job, reply *shard.Reply) Next {
 	}
 
 	return single(ReadUser, shard.Change{ID: job.owners[0]})
+}
+
+// onRechecked compares versions rather than owners, because another user may have had the value in between.
+func onRechecked(job *Job, reply *shard.Reply) Next {
+	if versionIn(job, reply) != job.seen {
+		return Next{Reply: shard.Reply{Result: shard.Mismatch}}
+	}
+
+	return Next{Reply: shard.Reply{Result: shard.Found}}
+}
+
+// versionIn returns the version of the reservation that a job has just read.
+func versionIn(job *Job, reply *shard.Reply) version {
+	return version{job.revision, shard.Position{Epoch: reply.Record.Epoch, LSN: reply.Record.LSN}}
 }
