@@ -44,6 +44,14 @@ func LineError(result LineResult) error {
 		byGateway: true}
 }
 
+// WithDoubts returns a client that calls note after each attempt of PostBatch that may still execute, even if another
+// attempt has succeeded. Such an attempt starts within shard.RememberFor, or never (rule R83).
+func WithDoubts(c Client, note func()) Client {
+	c.noteDoubt = note
+
+	return c
+}
+
 // PostBatch sends a batch of n lines. On an error, it also returns the results that it has read so far.
 func PostBatch(c Client, body io.Reader, n int) ([]LineResult, error) {
 	lines, err := io.ReadAll(body)
@@ -51,8 +59,15 @@ func PostBatch(c Client, body io.Reader, n int) ([]LineResult, error) {
 		return nil, failure{error: err, unsent: true}
 	}
 	got, err := send(c, request{method: http.MethodPost, path: batchURL(c), lines: lines, once: true})
+	results, cause := decodeResults(got, err, n)
 
-	return decodeResults(got, err, n)
+	isUncertain := func(result LineResult) bool { return hasCode(result.Problem, api.CodeUncertain) }
+	isCutOff := err == nil && cause != nil
+	if c.noteDoubt != nil && (isCutOff || slices.ContainsFunc(results, isUncertain)) {
+		c.noteDoubt()
+	}
+
+	return results, cause
 }
 
 // decodeResults decodes up to n results from a reply, which may have ended early with an error.

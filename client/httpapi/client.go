@@ -45,6 +45,7 @@ type Client struct {
 	private     bool                         // users come with their private attributes
 	warn        func(string)                 // gets the warning about a query; may be nil
 	noteSource  func(string, api.ScanReason) // is told what has served a query; may be nil
+	noteDoubt   func()                       // is told of each attempt that may yet execute; may be nil
 	lateTimeout time.Duration                // how long an attempt stays open, if that exceeds the gateway's timeout
 
 	// retriesUnreachable means to retry even if no gateway accepts a connection, which otherwise suggests a wrong URL.

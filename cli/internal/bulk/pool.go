@@ -10,7 +10,7 @@ import (
 // Pool has the channels of some goroutines that send batches of the type B to a gateway.
 type Pool[B any] struct {
 	Batches chan B      // closing it ends the senders
-	Results chan B      // the finished batches; closed when all senders have ended
+	Results chan B      // the finished batches; closed when all senders have ended and settled
 	Notes   chan string // messages for the user
 }
 
@@ -23,6 +23,8 @@ func StartPool[B any](ctx context.Context, n int, send func(*Sender, B) B) Pool[
 	for range n {
 		running.Go(func() {
 			s := NewSender(Post, command.RequestTimeout, func(note string) { pool.Notes <- note })
+			defer Settle(s)
+
 			for {
 				select {
 				case batch, more := <-pool.Batches:

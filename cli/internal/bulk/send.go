@@ -17,6 +17,7 @@ import (
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
 	"tandem/internal/capability"
+	"tandem/shard"
 )
 
 // A batch is full when it reaches either limit.
@@ -28,6 +29,8 @@ const (
 const (
 	maxRetries = 50 // consecutive attempts without progress
 	retryDelay = 200 * time.Millisecond
+
+	settleTime = time.Duration(shard.RememberFor) // an attempt starts within this time, or never (rule R83)
 )
 
 // errNoProgress ends a command whose writes keep failing although the gateway responds.
@@ -48,11 +51,24 @@ type Sender struct {
 
 	size    int // how many bytes of users a request may carry; it adapts to the speed of the network
 	maxSize int // an HTTP 413 response lowers it
+
+	// SettlesAt is when no attempt can execute any more. A key does not suffice for that: the nodes do not remember a
+	// rejection, so a delayed create would still execute after its repeat has found the user, and that was deleted.
+	SettlesAt time.Time
 }
 
 // NewSender returns a sender that makes each attempt with post, and passes messages for the user to note.
 func NewSender(post func(httpapi.Client, []*Write) error, retryFor time.Duration, note func(string)) *Sender {
-	return &Sender{post, note, retryFor, MaxBatchBytes, MaxBatchBytes}
+	return &Sender{post: post, Note: note, retryFor: retryFor, size: MaxBatchBytes, maxSize: MaxBatchBytes}
+}
+
+// Settle waits until no attempt of a sender can execute any more. A command must call it before it ends, however it
+// ends.
+func Settle(s *Sender) {
+	if wait := time.Until(s.SettlesAt); wait > 0 {
+		s.Note(fmt.Sprintf("waiting up to %v, until no earlier attempt can still write", settleTime))
+		time.Sleep(wait)
+	}
 }
 
 // Send repeats writes until each has a final state. Under overload this can take many attempts, so only attempts
@@ -60,6 +76,7 @@ func NewSender(post func(httpapi.Client, []*Write) error, retryFor time.Duration
 func Send(ctx context.Context, s *Sender, gateway httpapi.Client, writes []*Write) error {
 	remaining, stalled := len(writes), 0
 	reached := time.Now()
+	gateway = httpapi.WithDoubts(gateway, func() { s.SettlesAt = time.Now().Add(settleTime) })
 
 	for pending := pendingWrites(writes); len(pending) > 0; pending = pendingWrites(writes) {
 		if len(pending) < remaining {
@@ -140,8 +157,7 @@ func takeWrites(writes []*Write, limit int) (taken []*Write, size int) {
 	return writes, size
 }
 
-// Post sends writes as one batch request, and records the response to each. It uses no idempotency key, which the
-// nodes would have to remember for every user.
+// Post sends writes as one batch request, and records the response to each.
 func Post(gateway httpapi.Client, writes []*Write) error {
 	const envelope = 64 // about the bytes around a user
 

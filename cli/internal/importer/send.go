@@ -3,6 +3,7 @@ package importer
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"tandem/cli/internal/bulk"
 	"tandem/client/httpapi"
@@ -40,8 +41,8 @@ func startSenders(ctx context.Context, n int, gateway httpapi.Client, flags Flag
 				line.State = bulk.Pending // unfinished, not rejected
 			}
 		}
-		if batch.err == nil {
-			close(batch.done)
+		if batch.err == nil { // a delayed attempt must not overwrite a later line about the same user
+			time.AfterFunc(time.Until(s.SettlesAt), func() { close(batch.done) })
 		}
 		return batch
 	})

@@ -92,6 +92,7 @@ func startUndo(ctx context.Context, j job) (*undo, error) {
 
 // finishUndo releases an undo and reports its result. err is what stopped it early, if anything.
 func finishUndo(ctx context.Context, u *undo, err error) error {
+	bulk.Settle(u.sender)
 	progress.Stop(u.display)
 	u.census.Close()
 
