@@ -1,6 +1,8 @@
 # Three database nodes and a gateway: docker compose up --build, then curl localhost:8080/api/user/count
 #
 # Settings, from the environment or a .env file:
+#   TANDEM_HTTP_ADDRESS                 host address of the gateway, by default 127.0.0.1; 0.0.0.0 opens it to the
+#                                       network, where anyone then has all rights unless you set TANDEM_TOKENS
 #   TANDEM_HTTP_PORT            8080    host port of the gateway
 #   TANDEM_CLUSTER              tandem  cluster name; a node rejects another cluster's data
 #   TANDEM_SHARDS               24      number of shards; fixed at the first start
@@ -41,6 +43,7 @@ x-founders: &founders db-0=db-0:7400,db-1=db-1:7400,db-2=db-2:7400
 x-settings: &settings
   TANDEM_CLUSTER: ${TANDEM_CLUSTER:-tandem}
   TANDEM_SHARDS: ${TANDEM_SHARDS:-24}
+  TANDEM_INSECURE_LISTEN: "true" # only this project's containers and the published ports reach a container
 
 x-build-args: &build-args
   COMMIT: ${COMMIT:-}
@@ -98,6 +101,7 @@ x-aggregator: &aggregator
 x-aggregator-settings: &aggregator-settings
   TANDEM_CLUSTER: ${TANDEM_CLUSTER:-tandem}
   TANDEM_GATEWAY: http://gateway:8080
+  TANDEM_INSECURE_LISTEN: "true"
   TANDEM_LISTEN: 0.0.0.0:7600
   TANDEM_METRICS_LISTEN: 0.0.0.0:7500
   TANDEM_DATA: /snapshots
@@ -116,7 +120,7 @@ services:
       - db-1
       - db-2
     ports:
-      - "${TANDEM_HTTP_PORT:-8080}:8080"
+      - "${TANDEM_HTTP_ADDRESS:-127.0.0.1}:${TANDEM_HTTP_PORT:-8080}:8080"
     environment:
       <<: *settings
       TANDEM_NODES: *founders

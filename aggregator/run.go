@@ -30,6 +30,7 @@ const (
 // Run loads the stored snapshot, serves its users, and follows the feed until ctx is canceled. It then saves the
 // remaining changes.
 func Run(ctx context.Context, s Settings, log *slog.Logger) error {
+	s.Kafka.Insecure = s.TLS.Insecure
 	partition, err := check(s)
 	if err != nil {
 		return err
@@ -43,10 +44,6 @@ func Run(ctx context.Context, s Settings, log *slog.Logger) error {
 	source, err := certs.Start(s.TLS, shard.Identity{Cluster: s.Cluster, Role: shard.RoleGateway}, log)
 	if err != nil {
 		return err
-	}
-	if !source.On() && !s.TLS.Insecure && !proc.OnLoopback(s.Listen) {
-		log.Warn("this aggregator is not secured", "reason", "it listens on "+s.Listen+
-			", and anyone who can connect can read its users. Set --certs, or --insecure if the network is trusted")
 	}
 
 	listener, err := proc.Listen(s.Listen)

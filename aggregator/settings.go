@@ -48,10 +48,13 @@ func check(s Settings) (fold.Partition, error) {
 	if err := kafka.CheckTopicName(s.KafkaTopic, 0); err != nil && s.Kafka.Brokers != "" {
 		return partition, fmt.Errorf("--kafka-topic: %w", err)
 	}
+	if err := kafka.Check(s.Kafka); err != nil && s.Kafka.Brokers != "" {
+		return partition, err
+	}
 
 	isEncrypted := strings.Contains(strings.ToLower(s.Feed.Gateway), "https:")
 	isProtected := isEncrypted || s.Feed.Token != "" || s.Feed.TokenFile != ""
-	if isProtected && s.TLS == (certs.Settings{}) {
+	if isProtected && certs.IsOff(s.TLS) && !s.TLS.Insecure {
 		return partition, errExposed
 	}
 
@@ -60,5 +63,6 @@ func check(s Settings) (fold.Partition, error) {
 		proc.CheckListen("--metrics-listen", s.MetricsListen),
 		proc.CheckName("--cluster", s.Cluster),
 		proc.Within("--snapshot-every", s.SnapshotEvery, 1, 1_000_000_000),
-		certs.Check(s.TLS))
+		certs.Check(s.TLS),
+		proc.CheckExposure(s.Listen, !certs.IsOff(s.TLS) || certs.MayListenOpenly(s.TLS), "--certs"))
 }

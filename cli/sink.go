@@ -22,7 +22,8 @@ const tableAdvice = "A new copy does not remove deleted users from a table by ke
 // sinkFlags are the flags of "tandem sink".
 type sinkFlags struct {
 	httpapi.Flags
-	Kafka kafka.Flags `embed:""`
+	Kafka    kafka.Flags `embed:""`
+	Insecure bool        `help:"Allow --kafka-sasl plain to send its password to another machine without TLS."`
 
 	Topic      string `help:"Topic for the events. The sink's position is saved in the topic of the same name plus \".position\"." default:"Events"`
 	Partitions int32  `help:"Number of partitions if the topic must be created; 0 for the broker's default." default:"0"`
@@ -60,6 +61,7 @@ func (flags sinkFlags) Validate() error {
 		return err
 	}
 
+	flags.Kafka.Insecure = flags.Insecure
 	_, err := parseTopicRetention(flags.Retention)
 
 	return cmp.Or(err, proc.CheckListen("--metrics-listen", flags.MetricsListen), kafka.Check(flags.Kafka))
@@ -97,6 +99,7 @@ func (flags sinkFlags) Run(std command.Streams) error {
 	defer warner.Wait()
 	defer cancel()
 
+	flags.Kafka.Insecure = flags.Insecure
 	retention, _ := parseTopicRetention(flags.Retention) // Validate has checked it
 	err = sink.Run(ctx, sink.Config{Gateway: gateway, Since: flags.Since, OnGap: flags.OnGap, Kafka: flags.Kafka,
 		Topic: flags.Topic, Partitions: cmp.Or(flags.Partitions, kafka.BrokerDefault), Retention: retention,

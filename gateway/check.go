@@ -46,6 +46,8 @@ func check(c config) ([]proc.Member, shard.Layout, error) {
 		proc.CheckName("--cluster", c.Cluster),
 		proc.CheckListen("--listen", c.Listen),
 		certs.Check(c.Settings),
+		proc.CheckExposure(c.Listen, hasTokens(c) || certs.MayListenOpenly(c.Settings), "--tokens or --jwt-jwks"),
+		auth.CheckKeySource(c.JWTKeys, c.Insecure),
 		auth.CheckRoleMap(c.JWTRoleMap),
 		proc.Within("--links", c.Links, 1, maxLinks),
 		proc.Within("--max-connections", c.MaxConnections, 1, proc.MaxConnections),
@@ -105,25 +107,15 @@ func isOrigin(text string) bool {
 	return err == nil && u.Host != "" && u.Scheme+"://"+u.Host == strings.ToLower(text)
 }
 
-// exposure describes what the settings leave unprotected. It is empty if the gateway is secured, listens on loopback
-// only, or runs with --insecure.
+func hasTokens(c config) bool { return c.Tokens != "" || c.JWTKeys != "" }
+
+// exposure returns a warning if other machines must send their tokens without TLS, and otherwise "". That is no error,
+// because a proxy may add TLS.
 func exposure(c config) string {
-	hasTokens := c.Tokens != "" || c.JWTKeys != ""
-	isSecured := hasTokens && c.HTTPSCert != ""
-	if isSecured || c.Insecure || proc.OnLoopback(c.Listen) {
+	if !hasTokens(c) || c.HTTPSCert != "" || c.Insecure || proc.OnLoopback(c.Listen) {
 		return ""
 	}
 
-	risk := "anyone who can connect can read and write all users"
-	missing := "--tokens"
-	switch {
-	case hasTokens:
-		risk = "its traffic is not encrypted"
-		missing = "--https-cert"
-	case c.HTTPSCert == "":
-		missing = "--tokens and --https-cert"
-	}
-
-	return fmt.Sprintf("it listens on %s, and %s. Set %s, or --insecure if the network is trusted", c.Listen, risk,
-		missing)
+	return "it listens on " + c.Listen + ", and its traffic is not encrypted. Set --https-cert, or --insecure if the " +
+		"network is trusted"
 }

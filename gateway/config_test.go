@@ -22,12 +22,12 @@ func TestExposure(t *testing.T) {
 		config config
 		words  []string
 	}{
-		{config{Listen: "127.0.0.1:8080"}, nil},
-		{config{Listen: "0.0.0.0:8080"}, []string{"read and write", "--tokens and --https-cert"}},
-		{config{Listen: "0.0.0.0:8080", HTTPSCert: "c"}, []string{"read and write", "Set --tokens, or"}},
+		{config{Listen: "127.0.0.1:8080", Tokens: "t"}, nil},
 		{config{Listen: "0.0.0.0:8080", JWTKeys: "k"}, []string{"not encrypted", "--https-cert"}},
+		{config{Listen: "0.0.0.0:8080", Tokens: "t", Settings: certs.Settings{InsecureListen: true}}, []string{"not encrypted"}},
 		{config{Listen: "0.0.0.0:8080", Tokens: "t", HTTPSCert: "c"}, nil},
-		{config{Listen: "0.0.0.0:8080", Settings: certs.Settings{Insecure: true}}, nil},
+		{config{Listen: "0.0.0.0:8080", Tokens: "t", Settings: certs.Settings{Insecure: true}}, nil},
+		{config{Listen: "0.0.0.0:8080", Settings: certs.Settings{InsecureListen: true}}, nil},
 	} {
 		open, text := exposure(c.config), strings.Builder{}
 		if (open == "") != (c.words == nil) {
@@ -44,7 +44,7 @@ func TestExposure(t *testing.T) {
 }
 
 func TestSettings(t *testing.T) {
-	good := config{Nodes: "a=h:1,b=h:2,c=h:3", Shards: 24, Cluster: "test", Links: 2, MaxConnections: 1, Lists: 1, Scans: 1, ScanDeadline: time.Second,
+	good := config{Listen: "127.0.0.1:8080", Nodes: "a=h:1,b=h:2,c=h:3", Shards: 24, Cluster: "test", Links: 2, MaxConnections: 1, Lists: 1, Scans: 1, ScanDeadline: time.Second,
 		Deadline: 2 * time.Millisecond, AttemptTimeout: time.Millisecond, NodeTimeout: time.Millisecond, BufferedMB: 24, SlowKB: 1}
 	if members, layout, err := check(good); err != nil || len(members) != 3 || layout.Nodes != 3 ||
 		members[2] != (proc.Member{Name: "c", Address: "h:3"}) {
@@ -122,7 +122,7 @@ func TestVersion(t *testing.T) {
 
 func TestMalformedOrigins(t *testing.T) {
 	for _, origin := range []string{"app.example", "https://app.example/", "null", "https://"} {
-		c := config{Cluster: "tandem", Shards: 24, Links: 2, MaxConnections: 100, Lists: 32, Scans: 1, ScanDeadline: time.Second, BufferedMB: 64, SlowKB: 1024}
+		c := config{Listen: "127.0.0.1:8080", Cluster: "tandem", Shards: 24, Links: 2, MaxConnections: 100, Lists: 32, Scans: 1, ScanDeadline: time.Second, BufferedMB: 64, SlowKB: 1024}
 		c.Nodes, c.Deadline, c.AttemptTimeout, c.NodeTimeout, c.CorsOrigins = "a=x:1,b=x:2,c=x:3", minTime, minTime, minTime, []string{origin}
 		if _, _, err := check(c); err == nil || !strings.Contains(err.Error(), "--cors-origins") {
 			t.Errorf("%q: %v", origin, err)

@@ -25,7 +25,7 @@ var gatewayRows = map[string]row{
 		"internal/kafka", "aggregator/fold", "internal/unpack"}},
 	"gateway/forward": {imports: with(gatewayBase, "gateway/api", "aggregator/fold")},
 
-	"internal/kafka": {perPackage: "Kafka", imports: []string{"internal/textfile"}},
+	"internal/kafka": {perPackage: "Kafka", imports: []string{"internal/host", "internal/textfile"}},
 
 	"gateway/gatewaytest":      {tool: true, imports: []string{"gateway/api", "gateway/router", "gateway/gatewaytest/fake"}},
 	"gateway/gatewaytest/fake": {imports: with(gatewayBase, "gateway/gatewaytest/ports")},

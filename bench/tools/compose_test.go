@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/types"
 )
 
 // TestComposeFilesLoad reads every documented combination of files, settings and profiles with the loader of current
@@ -22,13 +23,29 @@ func TestComposeFilesLoad(t *testing.T) {
 			for _, profiles := range [][]string{nil, {"grow"}, {"load"}, {"observability"}, {"*"}} {
 				options, err := cli.NewProjectOptions(files, cli.WithName("tandem"), cli.WithEnvFiles(settings),
 					cli.WithDotEnv, cli.WithDefaultProfiles(profiles...))
+				var project *types.Project
 				if err == nil {
-					_, err = options.LoadProject(t.Context())
+					project, err = options.LoadProject(t.Context())
 				}
 				if err != nil {
-					t.Errorf("%s with %s and the profiles %s: %v", files, settings, profiles, err)
+					t.Fatalf("%s with %s and the profiles %s: %v", files, settings, profiles, err)
 				}
+				checkComposeDefaults(t, project)
 			}
+		}
+	}
+}
+
+// checkComposeDefaults checks that a project opens no port to the network, and consents to nothing but its own ports.
+func checkComposeDefaults(t *testing.T, project *types.Project) {
+	for name, service := range project.Services {
+		for _, port := range service.Ports {
+			if port.HostIP != "127.0.0.1" {
+				t.Errorf("%s publishes port %d on %q", name, port.Target, port.HostIP)
+			}
+		}
+		if _, consents := service.Environment["TANDEM_INSECURE"]; consents {
+			t.Errorf("%s would also send credentials in the clear", name)
 		}
 	}
 }

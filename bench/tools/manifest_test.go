@@ -33,7 +33,7 @@ func find(t *testing.T, file, pattern string) []byte {
 // setting that the manifest passes, and that everything it refers to exists.
 func TestManifest(t *testing.T) {
 	text := find(t, "deploy/kubernetes/tandem.yaml", "(.+)")
-	var policy networkingv1.NetworkPolicy
+	policies := map[string]networkingv1.NetworkPolicy{} // by the app that each protects
 	var nodes appsv1.StatefulSet
 	var gateways appsv1.Deployment
 	var settings corev1.ConfigMap
@@ -59,7 +59,9 @@ func TestManifest(t *testing.T) {
 			budgets = append(budgets, policyv1.PodDisruptionBudget{})
 			err = yaml.UnmarshalStrict(part, &budgets[len(budgets)-1])
 		case "NetworkPolicy":
+			var policy networkingv1.NetworkPolicy
 			err = yaml.UnmarshalStrict(part, &policy)
+			policies[policy.Spec.PodSelector.MatchLabels["app"]] = policy
 		default:
 			t.Errorf("unexpected Kubernetes kind %q", head.Kind)
 		}
@@ -70,6 +72,7 @@ func TestManifest(t *testing.T) {
 	for program, pod := range map[string]corev1.PodTemplateSpec{"node": nodes.Spec.Template, "gateway": gateways.Spec.Template} {
 		// TestSettingsPage keeps this page equal to the programs' help.
 		known := string(find(t, "docs/reference/settings.md", "\n## `"+program+"`\n(.*?)\n## "))
+		known += string(find(t, "docs/reference/settings.md", "\n## Shared flags\n(.*)"))
 		image := pod.Spec.Containers[0].Image
 		if !bytes.Contains(find(t, "Makefile", "-t ("+image+") "), []byte(":")) {
 			t.Errorf("%s has no tag, so every start of a pod pulls it again", image)
@@ -121,7 +124,7 @@ func TestManifest(t *testing.T) {
 	if !slices.ContainsFunc(gateways.Spec.Template.Spec.Containers[0].VolumeMounts, isTmp) {
 		t.Error("tandem cannot create temporary files in a gateway's pod")
 	}
-	checkAdmission(t, policy, nodes.Spec.Template.Labels, gateways.Spec.Template.Labels)
+	checkAdmission(t, policies, nodes.Spec.Template.Labels, gateways.Spec.Template.Labels)
 	checkPlannedStops(t, nodes.Spec.Template.Spec, gateways.Spec.Template.Spec)
 }
 
@@ -174,30 +177,59 @@ func checkPlannedStops(t *testing.T, node, gateway corev1.PodSpec) {
 	}
 }
 
-// checkAdmission checks which pods of the namespace can reach the nodes' port. The manual's direct client must.
-func checkAdmission(t *testing.T, policy networkingv1.NetworkPolicy, node, gateway labels.Set) {
-	admits := func(pod labels.Set) bool {
-		selects := func(peer networkingv1.NetworkPolicyPeer) bool {
-			selector, err := metav1.LabelSelectorAsSelector(peer.PodSelector)
-			return err == nil && selector.Matches(pod)
+// checkAdmission checks which pods can reach the ports that serve users.
+func checkAdmission(t *testing.T, policies map[string]networkingv1.NetworkPolicy, node, gateway labels.Set) {
+	// namespace has the labels of another namespace, and is nil for the cluster's own.
+	admits := func(target labels.Set, port int, pod, namespace labels.Set) bool {
+		matches := func(given *metav1.LabelSelector, set labels.Set) bool {
+			selector, err := metav1.LabelSelectorAsSelector(given)
+			return err == nil && selector.Matches(set)
 		}
-		isFrames := func(p networkingv1.NetworkPolicyPort) bool { return p.Port.IntValue() == 7400 }
-		return slices.ContainsFunc(policy.Spec.Ingress, func(rule networkingv1.NetworkPolicyIngressRule) bool {
-			opensPort := len(rule.Ports) == 0 || slices.ContainsFunc(rule.Ports, isFrames)
+		selects := func(peer networkingv1.NetworkPolicyPeer) bool {
+			inNamespace := namespace == nil && peer.NamespaceSelector == nil || matches(peer.NamespaceSelector, namespace)
+			return inNamespace && (peer.PodSelector == nil || matches(peer.PodSelector, pod))
+		}
+		isPort := func(p networkingv1.NetworkPolicyPort) bool { return p.Port.IntValue() == port }
+		policy, isProtected := policies[target["app"]]
+
+		return !isProtected || slices.ContainsFunc(policy.Spec.Ingress, func(rule networkingv1.NetworkPolicyIngressRule) bool {
+			opensPort := len(rule.Ports) == 0 || slices.ContainsFunc(rule.Ports, isPort)
 			return opensPort && (len(rule.From) == 0 || slices.ContainsFunc(rule.From, selects))
 		})
 	}
-
-	var client labels.Set
-	if err := yaml.UnmarshalStrict(find(t, "docs/kubernetes.md", `the\s+label\s+.(\S+ "\w+")`), &client); err != nil {
-		t.Fatal(err)
-	}
-	for _, pod := range []labels.Set{node, gateway, client} {
-		if !admits(pod) {
-			t.Errorf("a pod with the labels %v cannot reach the nodes", pod)
+	labelIn := func(file, pattern string) (set labels.Set) {
+		if err := yaml.UnmarshalStrict(find(t, file, pattern), &set); err != nil {
+			t.Fatal(err)
 		}
+		return set
 	}
-	if admits(labels.Set{"app": "other"}) {
-		t.Error("any pod can reach the nodes")
+
+	direct := labelIn("docs/kubernetes.md", `\| .(\S+ "\w+"). \| The nodes`)
+	rest := labelIn("docs/kubernetes.md", `\| .(\S+ "\w+"). \| The gateways`)
+	backup := labelIn("deploy/kubernetes/backup.yaml", ` labels:\s+(app: \S+)`)
+	other := labels.Set{"app": "other"}
+
+	for _, c := range []struct {
+		pod, namespace    labels.Set
+		toNode, toGateway bool
+	}{
+		{node, nil, true, false},
+		{gateway, nil, true, true},
+		{backup, nil, false, true},
+		{direct, nil, true, false},
+		{rest, nil, false, true},
+		{other, nil, false, false},
+		{rest, rest, false, true},
+		{rest, other, false, false},
+		{other, rest, false, false},
+		{gateway, other, false, false},
+	} {
+		toNode, toGateway := admits(node, 7400, c.pod, c.namespace), admits(gateway, 8080, c.pod, c.namespace)
+		if toNode != c.toNode || toGateway != c.toGateway {
+			t.Errorf("%+v: reaches a node: %t, and a gateway: %t", c, toNode, toGateway)
+		}
+		if !admits(node, 7500, c.pod, c.namespace) {
+			t.Errorf("%+v: cannot reach a node's metrics", c)
+		}
 	}
 }

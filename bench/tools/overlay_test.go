@@ -15,7 +15,7 @@ import (
 )
 
 // render applies an overlay's patches with the library that kustomize uses, and decodes the results strictly.
-func render(t *testing.T, name string) (nodes appsv1.StatefulSet, gateways appsv1.Deployment) {
+func render(t *testing.T, name string) (nodes appsv1.StatefulSet, gateways appsv1.Deployment, settings corev1.ConfigMap) {
 	var overlay struct {
 		Resources []string
 		Patches   []struct {
@@ -30,7 +30,7 @@ func render(t *testing.T, name string) (nodes appsv1.StatefulSet, gateways appsv
 	base := path.Join(dir, overlay.Resources[0])
 	manifest := path.Join(base, string(find(t, base+"/Kustomization", `resources: \[(.*?)]`)))
 
-	objects := map[string]any{"StatefulSet": &nodes, "Deployment": &gateways}
+	objects := map[string]any{"StatefulSet": &nodes, "Deployment": &gateways, "ConfigMap": &settings}
 	for _, p := range overlay.Patches {
 		pattern := fmt.Sprintf("(kind: %s\nmetadata:\n  name: %s\n.*?)\n---", p.Target.Kind, p.Target.Name)
 		object, objectErr := yaml.YAMLToJSON(find(t, manifest, pattern))
@@ -42,11 +42,11 @@ func render(t *testing.T, name string) (nodes appsv1.StatefulSet, gateways appsv
 			t.Fatal(err)
 		}
 	}
-	return nodes, gateways
+	return nodes, gateways, settings
 }
 
 func TestTrialFitsOneMachine(t *testing.T) {
-	nodes, gateways := render(t, "trial")
+	nodes, gateways, _ := render(t, "trial")
 	cpu := func(replicas *int32, pod corev1.PodTemplateSpec) int64 {
 		return int64(*replicas) * pod.Spec.Containers[0].Resources.Requests.Cpu().MilliValue()
 	}
@@ -58,7 +58,10 @@ func TestTrialFitsOneMachine(t *testing.T) {
 }
 
 func TestEachProcessFindsItsSecrets(t *testing.T) {
-	nodes, gateways := render(t, "tls")
+	nodes, gateways, settings := render(t, "tls")
+	if len(settings.Data) == 0 || settings.Data["TANDEM_INSECURE_LISTEN"] != "" {
+		t.Error("a process that has lost its secrets would start without them")
+	}
 
 	expect := func(pod corev1.PodSpec, name, variable, file, want string) {
 		if got := secretAt(pod, valueOf(pod, name, variable)+file); got != want {

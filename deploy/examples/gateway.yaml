@@ -4,7 +4,7 @@
 # "tandem nodes" has changed the cluster, any three or more of its nodes will do.
 nodes: db-0=10.0.0.1:7400,db-1=10.0.0.2:7400,db-2=10.0.0.3:7400
 
-# Set tokens and HTTPS before serving other machines on 0.0.0.0:8080.
+# To serve other machines, set tokens and HTTPS, and listen on 0.0.0.0:8080.
 listen: 127.0.0.1:8080
 
 # tokens: /etc/tandem/tokens
@@ -14,5 +14,5 @@ listen: 127.0.0.1:8080
 # The systemd unit makes this directory writable.
 # audit-log: /var/log/tandem/audit.log
 
-# For TLS to the nodes.
-# certs: /etc/tandem/certs/gateway
+# For TLS to the nodes. Remove it if they have no certificates.
+certs: /etc/tandem/certs/gateway

@@ -13,7 +13,8 @@ data: /var/lib/tandem
 # The indexes that a new cluster starts with.
 indexes: email
 
-# Without certificates, anyone who reaches the port can read and change all users. See "tandem-node certs --help".
-# certs: /etc/tandem/certs/db-0
+# See "tandem-node certs --help". Without certificates, anyone who reaches the port could read and change all users, so
+# the node would need the setting "insecure".
+certs: /etc/tandem/certs/db-0
 
 # metrics-listen: 0.0.0.0:7500

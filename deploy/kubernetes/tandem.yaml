@@ -3,10 +3,12 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: tandem
-data: # shared by nodes and gateways; TANDEM_NODES lists the initial nodes; the rest is fixed at the first start
+# Shared by nodes and gateways.
+data: # the first two are fixed at the first start, and TANDEM_NODES lists the initial nodes
   TANDEM_CLUSTER: tandem # give each cluster its own name
   TANDEM_SHARDS: "24"
   TANDEM_NODES: db-0=db-0.db:7400,db-1=db-1.db:7400,db-2=db-2.db:7400
+  TANDEM_INSECURE_LISTEN: "true" # the network policies below stand in for authentication
 ---
 # Gives each node a DNS name, even while it is not ready, because nodes must find each other to become ready.
 apiVersion: v1
@@ -274,3 +276,32 @@ spec:
         - port: 7400
     - ports:
         - port: 7500
+---
+# Without tokens, anyone who reaches a gateway has all rights. Probes and "kubectl port-forward" need no rule.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: gateway
+spec:
+  podSelector:
+    matchLabels:
+      app: tandem-gateway
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector: # the gateways, for tandem commands under "kubectl exec"
+            matchExpressions:
+              - key: app
+                operator: In
+                values: [tandem-gateway, tandem-backup]
+        - podSelector: # applications, an ingress controller and Prometheus
+            matchLabels:
+              tandem-rest: "true"
+        - podSelector: # the same in another namespace, which needs the label too, since its users can label any pod
+            matchLabels:
+              tandem-rest: "true"
+          namespaceSelector:
+            matchLabels:
+              tandem-rest: "true"
+      ports:
+        - port: 8080

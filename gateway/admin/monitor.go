@@ -31,7 +31,7 @@ type Monitor struct {
 	router      *router.Router
 	aggregators forward.Pool
 	certs       certs.Source
-	exposure    string // what unauthenticated clients could do to this gateway, or ""
+	exposures   []string // not nil
 	metrics     metrics.Metrics
 	late        *atomic.Pointer[delays.Log] // when requests were late
 	log         *slog.Logger
@@ -43,8 +43,8 @@ type Subscription struct {
 	Cancel bool
 }
 
-// StartMonitor starts the goroutine that builds overviews. exposure is a security warning for the overview: it
-// describes what unauthenticated clients could do to this gateway, and is empty if there is nothing to warn about.
+// StartMonitor starts the goroutine that builds overviews. exposure is a security warning for the overview, or
+// empty.
 func StartMonitor(r *router.Router, aggregators forward.Pool, source certs.Source, exposure string, m metrics.Metrics,
 	late *atomic.Pointer[delays.Log], log *slog.Logger) *Monitor {
 	monitor := &Monitor{
@@ -52,11 +52,15 @@ func StartMonitor(r *router.Router, aggregators forward.Pool, source certs.Sourc
 		router:        r,
 		aggregators:   aggregators,
 		certs:         source,
-		exposure:      exposure,
+		exposures:     []string{},
 		metrics:       m,
 		late:          late,
 		log:           log,
 	}
+	if exposure != "" {
+		monitor.exposures = []string{"this gateway: " + exposure}
+	}
+
 	go runMonitor(monitor)
 	go delays.WatchCPU(m.CPUWaits)
 

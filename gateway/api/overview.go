@@ -47,7 +47,7 @@ type Overview struct {
 	Health     string          `json:"health"` // well, degraded or down
 	Build      string          `json:"build"`  // the gateway's build version
 	Findings   []Finding       `json:"wrong"`
-	Exposures  []string        `json:"open"` // warnings about what unauthenticated clients can do; no effect on Health
+	Exposures  []string        `json:"open"` // a warning if tokens travel without TLS; no effect on Health
 	Nodes      []NodeOverview  `json:"nodes"`
 	Shards     []ShardOverview `json:"shards"`
 	Changes    []ViewChanges   `json:"changes"` // newest first

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -18,7 +17,7 @@ import (
 
 	"github.com/MicahParks/jwkset"
 
-	"tandem/internal/proc"
+	"tandem/internal/host"
 	"tandem/internal/textfile"
 )
 
@@ -68,11 +67,13 @@ func readKeys(source string, pipes textfile.Pipes) ([]byte, error) {
 	return bytes.TrimPrefix(text, []byte("\ufeff")), err // without a byte order mark
 }
 
-// checkRedirect limits redirects and rejects those from https to http, where an attacker could substitute keys.
+// checkRedirect limits redirects, and rejects those that would let an attacker on the network substitute keys.
 func checkRedirect(next *http.Request, before []*http.Request) error {
-	leavesHTTPS := before[0].URL.Scheme == "https" && next.URL.Scheme != "https"
-	if len(before) > maxRedirects || leavesHTTPS {
-		return fmt.Errorf("not following the redirect to %s: too many redirects, or one from https to http",
+	first := before[0].URL
+	leavesHTTPS := first.Scheme == "https" && next.URL.Scheme != "https"
+	leavesLoopback := !isExposed(first) && isExposed(next.URL)
+	if len(before) > maxRedirects || leavesHTTPS || leavesLoopback {
+		return fmt.Errorf("not following the redirect to %s: too many redirects, or one to http from https or loopback",
 			next.URL.Redacted())
 	}
 	return nil
@@ -152,8 +153,15 @@ func isURL(source string) bool {
 	return strings.HasPrefix(source, "https://") || strings.HasPrefix(source, "http://")
 }
 
-// isExposed reports whether keys fetched from source would cross a network without TLS.
-func isExposed(source string) bool {
-	u, err := url.Parse(source)
-	return err == nil && u.Scheme == "http" && !proc.OnLoopback(net.JoinHostPort(u.Hostname(), "80"))
+// isExposed reports whether keys fetched from a URL would cross a network without TLS.
+func isExposed(u *url.URL) bool { return u.Scheme == "http" && !host.IsLoopback(u.Hostname()) }
+
+// CheckKeySource rejects a --jwt-jwks whose keys would cross a network without TLS, unless insecure is set. The error
+// wraps host.ErrSettings.
+func CheckKeySource(source string, insecure bool) error {
+	if u, err := url.Parse(source); err == nil && isExposed(u) && !insecure {
+		return fmt.Errorf("%w: --jwt-jwks %s: anyone on the network path could substitute keys and forge JWTs; use "+
+			"https://, or pass --insecure (TANDEM_INSECURE=true) if the network is trusted", host.ErrSettings, u.Redacted())
+	}
+	return nil
 }

@@ -190,7 +190,8 @@ func TestParseKeys(t *testing.T) {
 
 func TestNoRedirectFromHTTPSToHTTP(t *testing.T) {
 	for path, ok := range map[string]bool{"https://a https://b": true, "http://a https://b": true,
-		"http://a http://b": true, "https://a http://b": false, "https://a https://b http://c": false} {
+		"http://a http://b": true, "https://a http://b": false, "https://a https://b http://c": false,
+		"http://localhost http://127.0.0.1:81": true, "http://localhost https://b": true, "http://localhost http://b": false} {
 		asked := []*http.Request{}
 		for at := range strings.FieldsSeq(path) {
 			asked = append(asked, httptest.NewRequest("GET", at, nil))

@@ -258,8 +258,11 @@ func TestPlainHTTPIsExposedBeyondLoopback(t *testing.T) {
 	for source, want := range map[string]bool{"http://login.example/keys": true, "http://192.0.2.1:81/": true,
 		"http://localhost.example/": true, "http://localhost/keys": false, "http://127.0.0.1:81/": false,
 		"http://[::1]/": false, "https://login.example/keys": false, "keys.json": false} {
-		if isExposed(source) != want {
-			t.Errorf("%s: expected %t", source, want)
+		if err := CheckKeySource(source, false); (err != nil) != want {
+			t.Errorf("%s: got %v, want a refusal: %t", source, err, want)
+		}
+		if err := CheckKeySource(source, true); err != nil {
+			t.Errorf("%s with --insecure: %v", source, err)
 		}
 	}
 }

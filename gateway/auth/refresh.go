@@ -39,10 +39,6 @@ type keySource struct {
 
 // openKeySource loads the JWK Set from a file or URL, and keeps reloading it. It closes hasKeys once it has keys.
 func openKeySource(source string, hasKeys chan struct{}, log *slog.Logger) (keySource, error) {
-	if isExposed(source) {
-		log.Warn("--jwt-jwks is not an https URL: anyone on the network path can substitute keys and forge JWTs")
-	}
-
 	// A bad file is an error. But start even if a key server is unreachable, because it may come back soon. Until it
 	// does, only the tokens in the token file are accepted.
 	pipes := textfile.ReadPipes(source)

@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"tandem/internal/host"
 	"tandem/internal/textfile"
 )
 
@@ -44,6 +45,9 @@ type Flags struct {
 	Replicas      int16         `name:"kafka-replicas" help:"Replication factor of created topics; 0 for 3, or for one per broker if there are fewer." default:"0"`
 	MinInSync     int16         `name:"kafka-min-insync-replicas" help:"min.insync.replicas of created topics; 0 for 2, or for 1 with fewer than three replicas." default:"0"`
 	CompactionLag time.Duration `name:"kafka-compaction-lag" help:"max.compaction.lag.ms of created compacted topics: the time after which Kafka must compact replaced and deleted records." default:"24h"`
+
+	// Insecure allows a password to travel in the clear. Each command sets it from its own --insecure.
+	Insecure bool `kong:"-"`
 
 	pipes textfile.Pipes
 }
@@ -115,8 +119,28 @@ func Check(flags Flags) error {
 		return fmt.Errorf("--kafka-compaction-lag: expected at least 1s, found %v", flags.CompactionLag)
 	}
 
+	for _, address := range withPorts(brokers) {
+		if err := checkCleartext(flags, address); err != nil {
+			return err
+		}
+	}
+
 	return nil
 }
+
+var errCleartext = errors.New("--kafka-sasl plain would send the password in the clear")
+
+// checkCleartext fails if a login at host:port would show the password to the network, without the user's consent.
+func checkCleartext(flags Flags, address string) error {
+	name, _, _ := net.SplitHostPort(address)
+	if !strings.EqualFold(flags.SASL, "plain") || hasTLS(flags) || flags.Insecure || host.IsLoopback(name) {
+		return nil
+	}
+
+	return fmt.Errorf("%w to %s; use --kafka-tls, or pass --insecure if the network is trusted", errCleartext, address)
+}
+
+func hasTLS(flags Flags) bool { return flags.TLS || flags.CA != "" || flags.Cert != "" }
 
 // Connect returns a client that has reached a broker. The caller closes it.
 func Connect(ctx context.Context, flags Flags, options ...kgo.Opt) (*kgo.Client, error) {
@@ -204,7 +228,7 @@ func markUnreachable(err error) error {
 
 // loadTLS returns the TLS configuration that the flags specify, or nil if TLS is off.
 func loadTLS(flags Flags) (*tls.Config, error) {
-	if !flags.TLS && flags.CA == "" && flags.Cert == "" {
+	if !hasTLS(flags) {
 		return nil, nil
 	}
 
@@ -283,12 +307,12 @@ type rereading struct {
 }
 
 // Authenticate implements sasl.Mechanism.
-func (r rereading) Authenticate(ctx context.Context, host string) (sasl.Session, []byte, error) {
+func (r rereading) Authenticate(ctx context.Context, broker string) (sasl.Session, []byte, error) {
 	if password, err := loadPassword(r.flags); err == nil {
-		return mechanisms[strings.ToLower(r.flags.SASL)](r.flags.User, password).Authenticate(ctx, host)
+		return mechanisms[strings.ToLower(r.flags.SASL)](r.flags.User, password).Authenticate(ctx, broker)
 	}
 
-	return r.Mechanism.Authenticate(ctx, host)
+	return r.Mechanism.Authenticate(ctx, broker)
 }
 
 // namePermission adds the permission that a request needs to Kafka's refusal. It leaves other errors as they are.

@@ -46,6 +46,10 @@ func dialOptions(flags Flags, seeds []string, first *tls.Config, direct []kgo.Op
 			}
 		}
 
+		if err := checkCleartext(flags, address); err != nil { // a local broker can advertise other machines
+			return nil, err
+		}
+
 		conn, err := dial(ctx, network, address)
 		if isSilence(err) && !slices.Contains(seeds, address) {
 			err = fmt.Errorf("%w at %s, an address from its advertised.listeners: %w", ErrUnreachable, address, err)
@@ -122,8 +126,8 @@ func isSilence(err error) bool {
 	return failed.Op == "dial" || failed.Timeout()
 }
 
-// checkAdvertised fails if nothing responds at any address that the brokers give for themselves. It leaves other
-// failures to the requests that follow, which retry.
+// checkAdvertised fails if nothing responds at any address that the brokers give for themselves, or if the password
+// may not go there. It leaves other failures to the requests that follow, which retry.
 func checkAdvertised(ctx context.Context, client *kgo.Client) error {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{} // nil would mean all
@@ -136,7 +140,8 @@ func checkAdvertised(ctx context.Context, client *kgo.Client) error {
 	for _, broker := range response.Brokers {
 		addresses = append(addresses, net.JoinHostPort(broker.Host, fmt.Sprint(broker.Port)))
 	}
-	if _, err := findResponsive(ctx, addresses, client.Opts()); errors.Is(err, ErrUnreachable) {
+	_, err = findResponsive(ctx, addresses, client.Opts())
+	if errors.Is(err, ErrUnreachable) || errors.Is(err, errCleartext) {
 		return err
 	}
 

@@ -127,3 +127,31 @@ func TestPlaintextToTLSNamesTheFlag(t *testing.T) {
 		t.Errorf("got %v, want advice to use TLS", err)
 	}
 }
+
+func TestPlainPasswordStaysOnThisMachine(t *testing.T) {
+	const local, other = "127.0.0.1:9092,localhost,[::1]", "localhost,broker.invalid"
+	for _, c := range []struct {
+		flags   Flags
+		refused bool
+	}{
+		{Flags{Brokers: other, SASL: "plain"}, true},
+		{Flags{Brokers: other, SASL: "PLAIN"}, true},
+		{Flags{Brokers: local, SASL: "plain"}, false},
+		{Flags{Brokers: other, SASL: "scram-sha-256"}, false},
+		{Flags{Brokers: other, SASL: "plain", TLS: true}, false},
+		{Flags{Brokers: other, SASL: "plain", CA: "ca.crt"}, false},
+		{Flags{Brokers: other, SASL: "plain", Insecure: true}, false},
+	} {
+		c.flags.User = "ada"
+		if err := Check(c.flags); errors.Is(err, errCleartext) != c.refused {
+			t.Errorf("%+v: got %v", c.flags, err)
+		}
+	}
+
+	// A broker can advertise an address that --kafka does not have. This one would reach no other machine.
+	options := dialOptions(Flags{SASL: "plain"}, []string{ports.Reserve(t)}, nil, nil)
+	advertised := strings.Replace(ports.Reserve(t), "127.0.0.1", "0.0.0.0", 1)
+	if err := ping(t.Context(), advertised, options); !errors.Is(err, errCleartext) {
+		t.Errorf("%s: got %v, want a refusal", advertised, err)
+	}
+}

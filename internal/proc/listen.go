@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"syscall"
+
+	"tandem/internal/host"
 )
 
 // Reach returns the address at which a local client can reach a server that listens on the given host:port. It replaces
@@ -62,7 +64,19 @@ func listenHint(err error) string {
 
 // OnLoopback reports whether a listen address is reachable only from this machine.
 func OnLoopback(listen string) bool {
-	host, _, _ := net.SplitHostPort(listen)
-	ip, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && ip.IsLoopback()
+	name, _, _ := net.SplitHostPort(listen)
+	return host.IsLoopback(name)
+}
+
+// CheckExposure rejects a --listen address at which other machines would get at the users without authentication.
+// isAllowed means that the server authenticates its clients, or that the user has consented. remedy names the flags
+// that turn authentication on. The error wraps ErrSettings.
+func CheckExposure(listen string, isAllowed bool, remedy string) error {
+	if isAllowed || OnLoopback(listen) {
+		return nil
+	}
+
+	return fmt.Errorf("%w: --listen %q is not a loopback address, and whoever can connect to it would have access to "+
+		"all users; require authentication with %s, or pass --insecure (TANDEM_INSECURE=true) if only trusted clients "+
+		"can reach it", ErrSettings, listen, remedy)
 }

@@ -113,10 +113,10 @@ func ringNames(node *bus.Node) []string {
 	return names
 }
 
-// describeTLS describes the node's certificate, or what the lack of one exposes.
+// describeTLS describes the node's certificate, if it has one.
 func describeTLS(node *bus.Node) textapi.TLS {
 	if !node.Certs.On() {
-		return textapi.TLS{Open: new(node.InsecureReason)}
+		return textapi.TLS{Open: new("")}
 	}
 
 	const day = 24 * time.Hour

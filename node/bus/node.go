@@ -24,9 +24,6 @@ type Node struct {
 	Witnesses  bool            // this node may use a witness for the shards that it leads; false with --alone-after=0
 	Retention  space.Retention // --event-retention and --event-retention-mb; once Started, also remembered ones
 	Certs      certs.Source
-	// InsecureReason describes what unauthenticated clients could do. It is empty if no risk is known, or with
-	// --insecure.
-	InsecureReason string
 
 	// The store, and its place in the cluster.
 	Identity store.Identity

@@ -72,6 +72,7 @@ func checkValues(c Config) error {
 		proc.CheckListen("--listen", c.Listen),
 		proc.CheckListen("--metrics-listen", c.MetricsListen),
 		certs.Check(c.Settings),
+		proc.CheckExposure(c.Listen, !certs.IsOff(c.Settings) || certs.MayListenOpenly(c.Settings), "--certs"),
 		proc.Within("--cache-mb", c.CacheMB, 0, maxMB),
 		proc.Within("--wal-keep-mb", c.WalKeepMB, 0, maxMB),
 		proc.Within("--repair-mb", c.RepairMB, 1, maxMB),

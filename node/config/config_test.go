@@ -21,7 +21,7 @@ func TestSettingsAreChecked(t *testing.T) {
 	valid := Config{Name: "db-0", Data: "data", Nodes: "db-0=h:1,db-1=h:2,db-2=h:3", Cluster: "test", Shards: 24,
 		CacheMB: 8, BufferedMB: 64, BufferedPerConnMB: 8, WalKeepMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 2 * time.Second,
 		Grace: 2200 * time.Millisecond, PeerTimeout: 5 * time.Second, SlowDisk: 5 * time.Second, HandoverTimeout: time.Second,
-		MaxConnections: 256, WitnessMB: 1}
+		MaxConnections: 256, WitnessMB: 1, Listen: "127.0.0.1:7400"}
 	for _, c := range []struct {
 		name   string
 		change func(*Config)

@@ -83,17 +83,9 @@ func (s signalOnWrite) Write(p []byte) (int, error) {
 // After a signal, start-up finishes the current step and begins no other. The exit code is 0.
 func TestSignalInterruptsOpen(t *testing.T) {
 	stop := make(chan os.Signal, 1)
-	// Listening without TLS makes LoadCerts log a warning, which sends the signal.
-	c := config.Config{Data: filepath.Join(t.TempDir(), "data"), Listen: ":7400"}
-	log := slog.New(slog.NewTextHandler(signalOnWrite(stop), nil))
-	wiring := &bus.Wiring{Node: bus.Node{Config: c, Layout: nodetest.Layout, Log: log}}
-
-	if err := LoadCerts(&wiring.Node); err != nil {
-		t.Fatal(err)
-	}
-	if wiring.InsecureReason == "" {
-		t.Error("LoadCerts: got no reason why the node is insecure, want one")
-	}
+	stop <- os.Interrupt
+	c := config.Config{Data: filepath.Join(t.TempDir(), "data")}
+	wiring := &bus.Wiring{Node: bus.Node{Config: c, Layout: nodetest.Layout, Log: slog.New(slog.DiscardHandler)}}
 
 	_, err := Open(wiring, stop)
 	if !errors.Is(err, ErrStopped) {

@@ -15,7 +15,9 @@ type Settings struct {
 	TLSCert    string `name:"tls-cert" help:"This process's certificate. Overrides tls.crt in --certs." placeholder:"FILE"`
 	TLSKey     string `name:"tls-key" help:"This process's private key. Overrides tls.key in --certs." placeholder:"FILE"`
 	TLSRevoked string `name:"tls-revoked" help:"Revoked certificates, as a CRL or a list of serial numbers. Overrides the file named revoked in --certs." placeholder:"FILE"`
-	Insecure   bool   `help:"Suppress the warnings about running without TLS or tokens."`
+
+	Insecure       bool `help:"Trust the network: allow --listen beyond loopback without authentication, and credentials or JWT keys that travel without TLS."`
+	InsecureListen bool `name:"insecure-listen" help:"Allow only the first of what --insecure allows. It is for containers, whose ports are guarded from outside."`
 }
 
 // The file names within a --certs directory. The first three are those of a Kubernetes TLS secret.
@@ -26,8 +28,13 @@ const (
 	RevokedName = "revoked" // optional: a CRL in PEM, or one hexadecimal serial number per line
 )
 
-// isOff reports whether settings name no directory and no file.
-func isOff(s Settings) bool { return s == Settings{Insecure: s.Insecure} }
+// IsOff reports whether settings name no directory and no file.
+func IsOff(s Settings) bool {
+	return s == Settings{Insecure: s.Insecure, InsecureListen: s.InsecureListen}
+}
+
+// MayListenOpenly reports whether the user has consented to serving other machines without authentication.
+func MayListenOpenly(s Settings) bool { return s.Insecure || s.InsecureListen }
 
 // resolvePaths sets each empty file path to the file of the standard name in the --certs directory.
 func resolvePaths(s Settings) (Settings, error) {
@@ -45,7 +52,7 @@ func resolvePaths(s Settings) (Settings, error) {
 // ErrFiles.
 func Check(s Settings) error {
 	namesEachFile := s.TLSCA != "" && s.TLSCert != "" && s.TLSKey != ""
-	if isOff(s) || s.Certs != "" || namesEachFile {
+	if IsOff(s) || s.Certs != "" || namesEachFile {
 		return nil
 	}
 

@@ -40,7 +40,7 @@ func (s Source) Now() Credentials { return *s.current.Load() }
 // certificate must have the identity want; an empty want.Name matches any name. If settings name no files, Start
 // returns the zero Source. Errors wrap ErrFiles or ErrCertificate.
 func Start(settings Settings, want shard.Identity, log *slog.Logger) (Source, error) {
-	if isOff(settings) {
+	if IsOff(settings) {
 		return Source{}, nil
 	}
 

@@ -190,7 +190,7 @@ type TLS struct {
 	DaysLeft    *int                 `json:"daysLeft,omitzero"`
 	Expires     map[string]time.Time `json:"expires,omitempty"` // by certs.OfProcess, certs.OfCA and so on
 	On          bool                 `json:"on"`
-	Open        *string              `json:"open,omitzero"` // what unauthenticated clients could do, or ""
+	Open        *string              `json:"open,omitzero"` // always ""; scripts may still read it
 	Serial      string               `json:"serial,omitempty"`
 }
 

@@ -207,10 +207,11 @@ func WithAggregators(p Plan, n, port int) (Plan, error) {
 		return p, fmt.Errorf("%w: --aggregator-port %d: expected 1 to %d", ErrPlan, port, maxFirstPort)
 	}
 
+	gateway, _ := proc.Reach(p.HTTP) // with a wildcard address, a token would go to the environment's proxy
 	for i := range n {
 		name, address := aggregatorPrefix+strconv.Itoa(i), net.JoinHostPort("127.0.0.1", strconv.Itoa(port+i))
 		argv := []string{proc.Binary(p.Bin, "gateway"), "aggregator", "--partition", fmt.Sprintf("%d/%d", i, n),
-			"--listen", address, "--gateway", "http://" + p.HTTP, "--data", DataDir(p, name)}
+			"--listen", address, "--gateway", "http://" + gateway, "--data", DataDir(p, name)}
 		if dir := os.Getenv(CertsVariable); dir != "" {
 			argv = append(argv, "--certs", filepath.Join(dir, GatewayName))
 		}

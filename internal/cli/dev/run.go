@@ -31,6 +31,7 @@ type Flags struct {
 	AggregatorPort int           `help:"Port of aggregator-0; aggregator-1 uses the next one, and so on." default:"7600" env:"TANDEM_BENCH_AGGREGATOR_PORT"`
 	MetricsPort    int           `help:"Metrics port of db-0; db-1 uses the next one, and so on. 0 disables the nodes' metrics." default:"0" env:"TANDEM_BENCH_METRICS_PORT"`
 	Restart        time.Duration `help:"Delay before a process that exited is restarted; 0 never restarts. Ignored with --detach." default:"5s" env:"TANDEM_BENCH_RESTART"`
+	Insecure       bool          `help:"Pass --insecure to the processes. Without tokens, an --http address beyond loopback needs it." env:"TANDEM_INSECURE"`
 	Bin            string        `help:"Directory of the binaries node and gateway (default: the directory of this program)." type:"path" placeholder:"DIR" env:"TANDEM_BENCH_BIN"`
 }
 
@@ -113,6 +114,9 @@ func planOf(set Settings) (Plan, error) {
 		MetricsPort: set.MetricsPort, Shards: set.Shards, Indexes: *cmp.Or(set.Indexes, &set.DefaultIndexes)})
 	if err != nil {
 		return Plan{}, err
+	}
+	if set.Insecure {
+		plan.Env = []string{"TANDEM_INSECURE=true"}
 	}
 	plan, err = WithAggregators(plan, set.Aggregators, set.AggregatorPort)
 	if err != nil {
