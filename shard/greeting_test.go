@@ -168,8 +168,8 @@ func TestChooseCluster(t *testing.T) {
 		{"a choice stays", [][16]byte{y, y, x, x, z}, z, true, z},
 		{"a choice stays when all are gone", [][16]byte{none, none, none}, x, true, x},
 		{"a choice stays against one", [][16]byte{none, none, y}, x, true, x},
-		{"recreated", [][16]byte{y, y, x}, x, true, y},
-		{"recreated, on half of the nodes so far", [][16]byte{y, y, x, x}, x, true, x},
+		{"a choice stays against a majority", [][16]byte{y, y, x}, x, true, x},
+		{"a choice stays against all", [][16]byte{y, y, y}, x, true, x},
 	} {
 		if got := ChooseCluster(c.said, c.chosen, c.waited); got != c.want {
 			t.Errorf("%s: chosen %v, want %v", c.what, got[0], c.want[0])

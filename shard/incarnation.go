@@ -68,12 +68,15 @@ func TagSuffix(incarnation [16]byte) string {
 // reported holds the incarnation that each configured node last reported, or zero. chosen is the current choice. waited
 // reports that the reachable nodes have had time to respond.
 //
-// An incarnation that a majority of all nodes reports always wins, since the cluster may have been recreated. Without a
-// majority, the current choice stands. If there is no choice yet, the incarnation with strictly the most votes wins
-// once waited is true. A node of another cluster at one of the configured addresses is thus outvoted, as long as two
+// A choice is final: nodes that start without their data found a new cluster, which would deny that the users exist.
+// The first choice is the incarnation that a majority of all nodes reports or, once waited is true, the one with
+// strictly the most votes. A node of another cluster at one of the configured addresses is thus outvoted, as long as two
 // nodes of the right cluster respond.
 func ChooseCluster(reported [][16]byte, chosen [16]byte, waited bool) [16]byte {
 	var none [16]byte
+	if chosen != none {
+		return chosen
+	}
 
 	votes := map[[16]byte]int{}
 	for _, id := range reported {
@@ -97,12 +100,8 @@ func ChooseCluster(reported [][16]byte, chosen [16]byte, waited bool) [16]byte {
 		}
 	}
 
-	switch {
-	case votes[best] > len(reported)/2:
-		return best
-	case chosen != none:
-		return chosen
-	case waited && votes[best] > runnerUpVotes:
+	hasMajority := votes[best] > len(reported)/2
+	if hasMajority || (waited && votes[best] > runnerUpVotes) {
 		return best
 	}
 

@@ -355,8 +355,8 @@ func TestRecoverPastACorruptWAL(t *testing.T) {
 	c.checkAllUsers(t, users)
 }
 
-// TestNewClusterRepeatsNoETag recreates a cluster behind a running gateway and repeats the first write, which must get
-// a different ETag.
+// TestNewClusterRepeatsNoETag recreates a cluster and repeats the first write, which must get a different ETag. The
+// gateway serves the new cluster only after a restart.
 func TestNewClusterRepeatsNoETag(t *testing.T) {
 	t.Parallel()
 	c := startSmall(t, 3)
@@ -368,7 +368,12 @@ func TestNewClusterRepeatsNoETag(t *testing.T) {
 		c.wipe(i)
 	}
 	c.launchNodes()
+	c.awaitAdvice("another cluster of that name", "restart it if you have replaced the cluster")
+	c.must(503, "GET", path, "")
+	c.kill(3)
+	c.relaunch(3)
 	c.settle()
+	c.await(3)
 	createMany(t, c, 0, 1)
 
 	tag := c.eventually(200, "GET", path, "", "If-None-Match", old).header.Get("ETag")

@@ -77,30 +77,28 @@ func TestANodeOfAnotherClusterGetsNoRequest(t *testing.T) {
 	r.mustShow(`tandem_links_refused{node="db-1",reason="incarnation"} 0`)
 }
 
-// TestRecreatedClusterIsFollowed checks that the gateway switches to the cluster of a majority of nodes, and discards
-// the views of the old one.
-func TestRecreatedClusterIsFollowed(t *testing.T) {
-	r := newRig(t, ample, 50*time.Millisecond)
-	r.store.SetViews(fake.Swapped)
-	for _, n := range r.nodes {
-		n.SendViews(r.store.Current())
+// Nodes that start without their data found a new cluster, which would say that no user exists.
+func TestARunningGatewayKeepsItsCluster(t *testing.T) {
+	r := newRig(t, 240*time.Millisecond, 50*time.Millisecond)
+	for node, n := range r.nodes {
+		n.SetIncarnation([16]byte{2})
+		r.awaitMismatch(node, shard.OtherIncarnation)
 	}
-	r.awaitViews()
-	r.nodes[0].SendViews(nil)
-	r.nodes[0].SetIncarnation([16]byte{2})
-	r.awaitMismatch(0, shard.OtherIncarnation)
-	if router.CurrentViews(r.service.Router.Views).Cluster != [16]byte{1} {
-		t.Fatal("one node of three was followed")
+	for _, path := range []string{"/api/user/ada", "/api/user/count", "/readyz"} {
+		if got := r.Do("GET", path, ""); got.Status != http.StatusServiceUnavailable {
+			t.Errorf("%s: %+v", path, got)
+		}
 	}
-	r.nodes[1].SendViews(nil)
-	r.nodes[1].SetIncarnation([16]byte{2})
-	r.await(0, true)
-	r.await(1, true)
-	set := router.CurrentViews(r.service.Router.Views)
-	if set.Cluster != [16]byte{2} || set.Views[0].Epoch != 1 {
-		t.Errorf("the cluster is %v, with the views %v", set.Cluster[0], set.Views)
+
+	restarted := r.another(r.service.Router.Config, r.service.Router.Members)
+	for node := range r.nodes {
+		restarted.await(node, true)
 	}
-	r.awaitMismatch(2, shard.OtherIncarnation)
+
+	for node, n := range r.nodes {
+		n.SetIncarnation([16]byte{1})
+		r.await(node, true)
+	}
 }
 
 // TestNoClusterIsGuessed has two nodes of different clusters respond while the third is down. Only --incarnation can

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/uuid"
 
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
@@ -23,17 +22,13 @@ func (r *rig) readyz() (all api.Readiness, text string) {
 	return all, text
 }
 
-// TestHandshakeFailureIsReportedOnce checks that, whichever side rejects the handshake, the reported reason names the
-// node only once and has no other prefix or address.
+// TestHandshakeFailureIsReportedOnce checks that the reported reason names the node only once, and has no other prefix
+// or address.
 func TestHandshakeFailureIsReportedOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	r.nodes[1].SetIncarnation([16]byte{9})
 	r.awaitMismatch(1, shard.OtherIncarnation)
-	foreign := "the node belongs to another cluster of the same name: incarnation " +
-		uuid.UUID([16]byte{9}).String() + ", expected " + uuid.UUID([16]byte{1}).String()
-	// The two sides take turns at rejecting the handshake, so either reason may be the latest.
-	reasons := map[string]bool{"the node rejects this gateway: another incarnation": true, foreign: true}
 	// A dial that times out replaces the reason until the next handshake.
 	all, text := r.readyz()
 	for end := time.Now().Add(fake.MaxWait); !strings.Contains(text, "incarnation") && time.Now().Before(end); {
@@ -45,7 +40,8 @@ func TestHandshakeFailureIsReportedOnce(t *testing.T) {
 			peers = c.Reason
 		}
 	}
-	if n := all.Nodes["db-1"]; !reasons[n.Reason] || n.Mismatch != shard.OtherIncarnation || peers != "db-1: "+n.Reason {
+	const reason = "the node rejects this gateway: another incarnation"
+	if n := all.Nodes["db-1"]; n.Reason != reason || n.Mismatch != shard.OtherIncarnation || peers != "db-1: "+n.Reason {
 		t.Error(text)
 	}
 }

@@ -6,8 +6,7 @@ import (
 	"testing"
 
 	"tandem/gateway/api"
-	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/gateway/gatewaytest"
 	"tandem/shard"
 )
 
@@ -127,20 +126,19 @@ func TestGeneratedIDHasNoVersion(t *testing.T) {
 	r.Must(412, "POST", "/api/user/", `{"name":"n","email":"e","group":1}`, "If-Match", "*")
 }
 
-// moveTo puts all nodes into the cluster with this incarnation, and waits until the gateway serves it.
-func (r *rig) moveTo(incarnation [16]byte) {
+// moveTo puts all nodes into the cluster with this incarnation, and returns a new gateway that serves it.
+func (r *rig) moveTo(incarnation [16]byte) *rig {
 	r.T.Helper()
 	for _, n := range r.nodes {
 		n.SetIncarnation(incarnation)
 	}
 
-	if !fake.Eventually(func() bool { return router.CurrentViews(r.service.Router.Views).Cluster == incarnation }) {
-		r.T.Fatal("the gateway does not follow the nodes to the new cluster")
-	}
-
+	restarted := r.another(r.service.Router.Config, r.service.Router.Members)
+	restarted.Client = gatewaytest.Client{T: r.T, Handler: Routes(restarted.service)}
 	for node := range r.nodes {
-		r.await(node, true)
+		restarted.await(node, true)
 	}
+	return restarted
 }
 
 // TestTagsOfAnotherClusterMatchNothing moves the fake nodes from cluster to cluster. They keep their users, so a user's
@@ -156,7 +154,7 @@ func TestTagsOfAnotherClusterMatchNothing(t *testing.T) {
 	stale, tag := []string{first}, ""
 	for founder := range uint64(2) {
 		incarnation := shard.TaggedIncarnation([]uint64{founder}, nil)
-		r.moveTo(incarnation)
+		r = r.moveTo(incarnation)
 
 		tag = r.Must(200, "GET", "/api/user/a", "").Header.Get("ETag")
 		if want := fmt.Sprintf(`%s-%x"`, strings.TrimSuffix(first, `"`), incarnation[:4]); tag != want {

@@ -304,35 +304,18 @@ func TestGatewayNumbersNodesByTheRoster(t *testing.T) {
 	}
 }
 
-func TestAnotherClusterResetsTheTopology(t *testing.T) {
+func TestTheTopologyOfAnotherClusterIsIgnored(t *testing.T) {
 	t.Parallel()
 	r := newResizingRig(t)
 	r.replace()
 
-	// One node moves to another cluster. The other two outvote it, so the gateway ignores its list of nodes.
+	// One node moves to another cluster.
 	foreign := r.store.SetSlots(99, r.slots)
 	r.nodes[3].SetIncarnation([16]byte{2})
 	r.nodes[3].SendTopology(foreign)
 	r.awaitMismatch(3, shard.OtherIncarnation)
-	r.until("the gateway has the vote of db-3", func() bool {
-		return strings.Contains(r.service.Router.Views.Load().Reported, "db-3 02")
-	})
 	if set := r.service.Router.Views.Load(); set.Cluster != [16]byte{1} || set.Topology.Revision != r.revision {
 		t.Fatalf("got cluster %x at revision %d", set.Cluster, set.Topology.Revision)
-	}
-
-	r.nodes[3].Stop()
-	for _, n := range r.nodes[:3] {
-		n.Mutex.Lock()
-		n.Cluster, n.Views = nil, nil
-		n.Mutex.Unlock()
-		n.SetIncarnation([16]byte{3})
-	}
-	r.until("the gateway switches", func() bool { return r.service.Router.Views.Load().Cluster == [16]byte{3} })
-	r.await(1, true)
-	got := r.service.Router.Views.Load().Topology
-	if got.Revision != 0 || !slices.Equal(shard.NamesOf(got.Slots), []string{"db-0", "db-1", "db-2"}) {
-		t.Errorf("got the topology %+v, want that of --nodes", got)
 	}
 }
 

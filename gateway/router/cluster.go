@@ -26,7 +26,6 @@ type clusterReport struct {
 	incarnation [16]byte        // noCluster if it has not joined one
 	roster      shard.Roster    // empty until the cluster's nodes have changed
 	recovered   uint64          // the epoch of the latest recovery that its state comes from, or 0
-	unlisted    bool            // the address is from a roster, and not in --nodes
 	done        chan<- struct{} // signaled once mergeReports has updated the ViewSet with this report
 }
 
@@ -36,31 +35,16 @@ type clusterReport struct {
 func chooseCluster(router *Router, reports map[string]clusterReport, late bool) ViewSet {
 	set := *router.Views.Load()
 
-	// Each node has a vote. Leave out a joining node that has not reported a cluster yet, so that it does not raise the
-	// number of votes needed for a majority.
 	var votes [][16]byte
-	for _, slot := range set.Topology.Slots {
-		vote := reports[slot.Name].incarnation
-		hasYetToJoin := slot.Status == shard.SlotJoining && vote == noCluster
-		if slot.Status != shard.SlotEmpty && !hasYetToJoin {
-			votes = append(votes, vote)
-		}
+	for _, member := range router.Members {
+		votes = append(votes, reports[member.Name].incarnation)
 	}
 	chosen := shard.ChooseCluster(votes, set.Cluster, late)
-
-	// The addresses in a roster may have been given to another cluster since, so one in --nodes must lead there too.
-	listed := false
-	for _, report := range reports {
-		listed = listed || (report.incarnation == chosen && !report.unlisted)
-	}
-	if !listed {
-		chosen = set.Cluster
-	}
 	if router.Config.Incarnation != "" {
 		chosen = uuid.MustParse(router.Config.Incarnation) // validated at start-up
 	}
 
-	// Start over if the known views and nodes are those of another cluster, or predate a recovery (rule R99).
+	// Start over with the first choice, and if the known views and nodes predate a recovery (rule R99).
 	if chosen != set.Cluster {
 		set = unheardSet(router, chosen)
 	}
@@ -105,11 +89,11 @@ func isChoiceChanged(old, set *ViewSet) bool {
 	return startsOver || set.Reported != old.Reported || set.Topology.Revision != old.Topology.Revision
 }
 
-// announceCluster logs the choice of a cluster, or the lack of one. If the choice differs from that in the old set, it
-// makes all links ping or dial their nodes immediately.
+// announceCluster logs the choice of a cluster, or the lack of one. If the old set had no choice, it makes all links
+// ping or dial their nodes immediately.
 func announceCluster(router *Router, old *ViewSet, reports map[string]clusterReport) {
 	set := router.Views.Load()
-	switched := set.Cluster != old.Cluster
+	isChosen := set.Cluster != old.Cluster
 
 	anyReported := false
 	for _, report := range reports {
@@ -118,16 +102,13 @@ func announceCluster(router *Router, old *ViewSet, reports map[string]clusterRep
 	cannotChoose := set.Late && set.Cluster == noCluster && anyReported
 
 	switch {
-	case switched && old.Cluster != noCluster:
-		router.log.Warn("the nodes now belong to another cluster; switching to it",
-			"incarnation", uuid.UUID(set.Cluster), "before", uuid.UUID(old.Cluster), "nodes", set.Reported)
-	case switched:
+	case isChosen:
 		router.log.Info("serving a cluster", "incarnation", uuid.UUID(set.Cluster), "nodes", set.Reported)
 	case cannotChoose && set.Reported != old.Reported:
 		router.log.Warn("cannot determine which cluster to serve; choose one with --incarnation", "nodes", set.Reported)
 	}
 
-	if switched {
+	if isChosen {
 		for _, node := range set.Nodes {
 			nudge(node.Links)
 		}

@@ -13,8 +13,7 @@
 // Two clusters can have the same name and settings, and an address can move from one to the other. So each node reports
 // its cluster's incarnation (a UUID) in the handshake, and the gateway serves the incarnation of the majority. If there
 // is no majority after a second, the gateway serves the most common incarnation, unless there is a tie. The choice
-// stands until a majority reports another incarnation; the gateway then discards the old cluster's views and nodes.
-// With --incarnation, the gateway serves only that cluster.
+// stands for as long as the gateway runs. With --incarnation, the gateway serves only that cluster.
 //
 // A node whose incarnation is not the chosen one gets no requests and its views are ignored. The gateway keeps
 // redialing it, and both sides report the mismatch.

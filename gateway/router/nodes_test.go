@@ -109,17 +109,6 @@ func TestWriteToEmptySlotsIsCertainlyNotExecuted(t *testing.T) {
 	}
 }
 
-func TestJoiningNodeDoesNotRaiseTheMajority(t *testing.T) {
-	router := &Router{Layout: shard.Layout{Nodes: 3, Shards: 3}, Views: NewViews(resizedSet())}
-	other := clusterReport{incarnation: [16]byte{2}}
-	if got := chooseCluster(router, map[string]clusterReport{"db-0": other, "db-1": other}, true); got.Cluster[0] != 1 {
-		t.Error("a drained node has a vote")
-	}
-	if got := chooseCluster(router, map[string]clusterReport{"db-0": other, "db-3": other}, true); got.Cluster[0] != 2 {
-		t.Error("two of three started nodes are no majority")
-	}
-}
-
 func TestExpectedOutagesAreNotLogged(t *testing.T) {
 	var log strings.Builder
 	router := &Router{Views: NewViews(resizedSet()), outages: make(chan outage, 4),
@@ -134,19 +123,6 @@ func TestExpectedOutagesAreNotLogged(t *testing.T) {
 	got := strings.Split(strings.TrimSpace(log.String()), "\n")
 	if want := []string{"peer=db-0 error=lost", "peer=db-4 error=shards"}; !slices.EqualFunc(got, want, strings.Contains) {
 		t.Errorf("got log %q, want %q", got, want)
-	}
-}
-
-func TestRosterAloneLeadsToNoOtherCluster(t *testing.T) {
-	router := &Router{Layout: shard.Layout{Nodes: 3, Shards: 3}, Views: NewViews(resizedSet())}
-	listed := clusterReport{incarnation: [16]byte{2}}
-	unlisted := clusterReport{incarnation: [16]byte{2}, unlisted: true}
-
-	if chooseCluster(router, map[string]clusterReport{"db-0": unlisted, "db-3": unlisted}, true).Cluster[0] != 1 {
-		t.Error("the gateway serves a cluster that has no address of --nodes")
-	}
-	if chooseCluster(router, map[string]clusterReport{"db-0": listed, "db-3": unlisted}, true).Cluster[0] != 2 {
-		t.Error("the gateway does not follow a cluster that was rebuilt and has grown again")
 	}
 }
 

@@ -80,7 +80,7 @@ func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message 
 
 // wireCondition converts an If-Match or If-None-Match list to wire format. It keeps only the entity tags with the given
 // suffix, that is, those issued by the node's cluster. The link converts the list for each attempt, because the gateway
-// may switch clusters between two attempts.
+// may not have chosen a cluster when the request arrives.
 func wireCondition(list api.TagList, suffix string) wire.Condition {
 	c := wire.Condition{Kind: uint8(list.Kind)}
 	for _, tag := range list.Tags {

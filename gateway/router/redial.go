@@ -39,9 +39,8 @@ type downtime struct {
 	known string        // the node's address in the roster, if any
 	err   error         // the error with which requests fail until the link is connected again
 
-	timedOut         bool // the last dial or connection has ended in a timeout
-	isPersistent     bool // the link has been down for so long that its node counts as unreachable
-	omitsIncarnation bool // the next handshake does not name the cluster that the gateway serves
+	timedOut     bool // the last dial or connection has ended in a timeout
+	isPersistent bool // the link has been down for so long that its node counts as unreachable
 }
 
 // runLink maintains one connection to a node until the link is retired, that is, until the node leaves the cluster or
@@ -59,11 +58,9 @@ func runLink(router *Router, link *Link) {
 			break
 		}
 
-		// Choose the address. A dial without the incarnation (see below) must go to the same one as the last.
+		// Choose the address.
 		slot := slots[shard.SlotOf(slots, link.name)]
-		if !down.omitsIncarnation {
-			down.route = peer.RouteTo(router.Book, slot)
-		}
+		down.route = peer.RouteTo(router.Book, slot)
 		down.known = slot.Address
 		if down.err == nil {
 			down.err = disconnectedError(down, errors.New("still connecting"))
@@ -78,12 +75,7 @@ func runLink(router *Router, link *Link) {
 		s, err := connect(router, link, down)
 		mismatch = recordMismatch(router, link.name, mismatch, err)
 
-		// The gateway needs each node's incarnation (cluster UUID) to choose a cluster. But a node of another cluster
-		// rejects a handshake that names a different incarnation, without revealing its own. So the gateway omits its
-		// incarnation from every second handshake with such a node.
-		down.omitsIncarnation = mismatch == shard.OtherIncarnation && !down.omitsIncarnation
-
-		keepsAddress := down.omitsIncarnation || errors.Is(err, errClusterUnknown) || errors.Is(err, errRetired)
+		keepsAddress := errors.Is(err, errClusterUnknown) || errors.Is(err, errRetired)
 		if err != nil && !keepsAddress {
 			peer.RouteFailed(router.Book, down.route)
 		}

@@ -109,8 +109,7 @@ func mergeReports(router *Router, running map[string]int) {
 			logDue = nil
 		}
 
-		// Forget the handshakes of nodes that have left. They must not count in chooseCluster, not even for a later
-		// node of the same name.
+		// Forget the handshakes of nodes that have left, so that none counts for a later node of the same name.
 		topology := &router.Views.Load().Topology
 		maps.DeleteFunc(handshakes, func(name string, _ clusterReport) bool {
 			return shard.SlotOf(topology.Slots, name) == shard.NoNode

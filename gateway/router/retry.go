@@ -83,7 +83,7 @@ func scheduleOrGiveUp(router *Router, op *Operation, failed failure, overBudget 
 // its connection to the leader failed, or the leader is dead and the backup is about to take over.
 func planRetry(retry retryState, view shard.View, failed failure, now int64) retryState {
 	// A view normally counts as newer if its epoch is higher. But the operation may have begun with a wrong view: one
-	// guessed from --nodes before any node had reported, or one of another cluster. There are two signs of that: the
+	// guessed from --nodes before any node had reported, or one from before a recovery. There are two signs of that: the
 	// current view differs although its epoch is the same, or the node that was tried has no replica of the shard.
 	replaced := view != retry.view && (view.Epoch == retry.view.Epoch || failed == notHere)
 	newer := view.Epoch > retry.view.Epoch || replaced

@@ -26,7 +26,7 @@ const (
 // Config holds a router's settings.
 type Config struct {
 	Cluster     string        // the cluster's name
-	Incarnation string        // the UUID of the cluster to serve; "" to follow the majority of the nodes
+	Incarnation string        // the UUID of the cluster to serve; "" for that of the majority at the start
 	Listen      string        // this gateway's listen address, which identifies it to the nodes
 	Role        string        // shard.RoleClient in an application; "" in a gateway. A certificate's role overrides it.
 	Build       string        // describes this program to the nodes

@@ -12,7 +12,6 @@ import (
 	"tandem/wire/certs"
 )
 
-// Reports that were read before the gateway switched clusters may still be queued.
 func TestViewsOfAnotherClusterAreIgnored(t *testing.T) {
 	store, fakes, members := fake.StartCluster(t)
 	router := Start(Config{Listen: "test", Cluster: "tandem", Links: 2, Silence: ample}, members, store.Layout,

@@ -44,7 +44,7 @@ func Report(out io.Writer, p Plan) error {
 	}
 	if len(p.Known) == 0 {
 		notes = append(notes, "no store has a readable Raft state: the cluster gets a new incarnation (its unique id), "+
-			"so all ETags change")
+			"so all ETags change, and gateways and direct clients must be restarted")
 	}
 
 	fmt.Fprintln(table)
