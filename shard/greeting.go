@@ -96,6 +96,12 @@ func Predates(g, other *Greeting) bool {
 	return sameCluster && g.Most >= capability.RecoveryGreeting && g.Recovered < other.Recovered
 }
 
+// IsLeftOutBy reports whether a handshake shows that a recovery has left this node's store out (rule R99). expected is
+// as for Fits. Only a node that has taken a peer's address shows that: one that merely calls may be a copy.
+func IsLeftOutBy(mine, theirs *Greeting, expected string) bool {
+	return mine.Role == RoleNode && expected != "" && Predates(mine, theirs)
+}
+
 // Fits checks whether this process may work with a peer, given its own greeting (mine) and the peer's (theirs).
 // expected is the configured name of the node that this process dialled, or "" if it accepted the connection. On a
 // mismatch, text describes both sides.
@@ -125,8 +131,12 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 		return OtherStore, fmt.Sprintf(leftOut, theirs.Name)
 
 	// A peer that was rejected with OtherStore would conclude that its own store is out.
-	case mine.LeftOut, mine.Role == RoleNode && Predates(&mine, &theirs):
+	case mine.LeftOut, IsLeftOutBy(&mine, &theirs, expected):
 		return OtherName, fmt.Sprintf(leftOut, mine.Name)
+
+	case mine.Role == RoleNode && Predates(&mine, &theirs):
+		return OtherName, fmt.Sprintf("%s comes from a recovery that %s had no part in; if it is a copy, stop it, and "+
+			"give it a --nodes without the original's addresses", theirs.Name, mine.Name)
 
 	// A later node may have the same name. A peer that still has the old address must fail here, so that it tries the
 	// address in the roster.

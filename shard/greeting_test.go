@@ -256,3 +256,16 @@ func TestANodeFromBeforeARecoveryIsRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyARecoveredNodeAtAPeersAddressLeavesAStoreOut(t *testing.T) {
+	original := Greeting{Most: NewestVersion, Role: RoleNode, Name: "db-1", Incarnation: [16]byte{1}}
+	recovered := Greeting{Most: NewestVersion, Role: RoleNode, Name: "db-0", Incarnation: [16]byte{1}, Recovered: 5}
+	for dialled, want := range map[string]bool{"db-0": true, "": false} {
+		if got := IsLeftOutBy(&original, &recovered, dialled); got != want {
+			t.Errorf("after dialling %q: got %v, want %v", dialled, got, want)
+		}
+		if got, _ := Fits(original, recovered, dialled); got != OtherName {
+			t.Errorf("after dialling %q: got %q, want %q", dialled, got, OtherName)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/internal/cli/dev"
 )
 
 // neverAdvises checks that the status has none of the phrases.
@@ -119,5 +120,30 @@ func TestANodeThatKnowsOfLostWritesStaysOut(t *testing.T) {
 	c.settle()
 	nodeCommand(t, []string{"export", away, file}, 0, "wrote")
 	c.mustTandem("import", file, "--on-conflict", "skip")
+	c.awaitHealthyWith(users)
+}
+
+// The copies run on other ports, but with the original's --nodes, as on cloned machines.
+func TestARecoveredCopyDoesNotStopItsOriginal(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	users := createMany(t, c, 0, 30)
+	copies := []string{c.coldCopy(0), c.coldCopy(1)}
+	nodeCommand(t, recoverArgs(copies), 0)
+
+	for i, dir := range copies {
+		addr := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+		argv := append(dev.Commands(c.plan)[i], "--listen", addr, "--data", dir)
+		c.processes = append(c.processes, c.launch(fmt.Sprint("copy-", i), argv))
+	}
+	for _, addr := range c.plan.Addrs[:3] {
+		c.awaitLine(addr, "STATUS", "if it is a copy, stop it")
+	}
+	c.checkAllUsers(t, users)
+
+	c.kill(4)
+	c.kill(5)
+	c.killNodes()
+	c.launchNodes()
 	c.awaitHealthyWith(users)
 }

@@ -83,13 +83,9 @@ func checkHello(wiring *bus.Wiring, m *wire.Message) *wire.Message {
 	}
 
 	// An error frame cannot name a recovery. So if either side predates one, send a welcome instead: from its greeting,
-	// the dialler reaches the same verdict.
+	// the dialler reaches the same verdict. This node's own store stays in, because the dialler may be a copy (rule R99).
 	isNode := theirs.Role == shard.RoleNode
-	outdated := shard.Predates(&mine, &theirs)
-	if outdated && isNode {
-		bus.LeaveOut(node, &wiring.Membership, theirs.Name, theirs.Recovered)
-	}
-	if outdated || (isNode && shard.Predates(&theirs, &mine)) {
+	if shard.Predates(&mine, &theirs) || (isNode && shard.Predates(&theirs, &mine)) {
 		return peer.Introduce(wire.Welcome, m.ID, mine)
 	}
 	return bus.ErrorFrame(m.ID, peer.CodeOf(mismatch), text)

@@ -180,7 +180,7 @@ func handshake(raw net.Conn, timeout time.Duration, mine shard.Greeting, nodeNam
 	theirs := Hear(&response)
 	if mismatch, text := shard.Fits(mine, theirs, nodeName); mismatch != "" {
 		rejection := MisfitError{In: mismatch, Text: text}
-		if shard.Predates(&mine, &theirs) {
+		if shard.IsLeftOutBy(&mine, &theirs, nodeName) {
 			rejection.LeftOutIn = theirs.Recovered
 		}
 		return Conn{}, rejection
