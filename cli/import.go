@@ -30,8 +30,9 @@ type importFlags struct {
 	Sheet       string   `help:"Sheet to read from an xlsx file. Needed if several sheets have the columns name, email and group." placeholder:"NAME"`
 	DryRun      bool     `name:"dry-run" help:"Check the file and show its first users, without contacting the gateway. For edits, --match, --on-conflict merge, or replace with --from, read the stored users and show the differences."`
 	Match       string   `help:"Find existing users by email, or by a unique attribute such as attributes.username, instead of by id. They keep their ids, and other lines create users." placeholder:"FIELD" env:"-"`
-	OnConflict  string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, merge changes only what the file has, replace overwrites all of it but its private attributes and, with --from, its group. The default is fail, or merge with --from or --match. By default, a file from export --editable has its edits applied." enum:",fail,skip,merge,replace" default:"" placeholder:"MODE"`
+	OnConflict  string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, merge changes only what the file has, replace overwrites all of it but its private attributes, those for which a table has no column and, with --from, its group. The default is fail, or merge with --match and no --from. By default, a file from export --editable has its edits applied." enum:",fail,skip,merge,replace" default:"" placeholder:"MODE"`
 	TrustEdits  bool     `help:"In a file from export --editable, also apply the edits that look like accidents in a spreadsheet, such as moved cells or lost zeros." env:"-"`
+	TrustIDs    bool     `name:"trust-ids" help:"With --from, also merge or replace a stored user that has an account's id but seems to be another person." env:"-"`
 	First       int      `help:"Line number to start at. An interrupted import prints the value to resume with." default:"1"`
 	Rejected    string   `help:"File to which rejected lines are appended, with the reasons." default:"rejected.ndjson"`
 	command.SummaryFlags
@@ -55,5 +56,5 @@ func (flags importFlags) Run(std command.Streams) error {
 
 	return importer.Run(std, importer.Flags{Flags: flags.Flags, Options: options, SummaryFlags: flags.SummaryFlags,
 		File: flags.File, DryRun: flags.DryRun, OnConflict: importer.ConflictMode(flags.OnConflict),
-		TrustEdits: flags.TrustEdits, First: flags.First, Rejected: flags.Rejected})
+		TrustEdits: flags.TrustEdits, TrustIDs: flags.TrustIDs, First: flags.First, Rejected: flags.Rejected})
 }

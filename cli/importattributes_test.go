@@ -77,6 +77,40 @@ func TestImportReplacesWholeUsers(t *testing.T) {
 	}
 }
 
+func TestATableReplacesOnlyTheAttributesThatItHas(t *testing.T) {
+	t.Parallel()
+	const stored, start = `{"role":"admin","home":{"city":"Oslo","zip":1}}`, "id,name,email,group"
+	r, editable := newRig(t, ample, ample), bytes.Buffer{}
+	r.store.Put(wire.Record{ID: "a", Name: "old", Email: "old", Group: 2, Attributes: stored, Created: 1000})
+	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &editable, io.Discard)
+	base := editable.String()[strings.LastIndex(editable.String(), ","):]
+
+	for _, c := range []struct{ text, flags, want string }{
+		{start + "\na,n,,1", "", stored},
+		{start + ",meta.created\na,n,,1,", "--keep-created", stored},
+		{start + ",meta.base\na,n,,1" + base, "--trust-edits", stored},
+		{start + ",role\na,n,,1,x", "", stored},
+		{start + ",attributes\na,n,,1,", "--omit=attributes", stored},
+		{`{"id":"a","name":"n","email":"","group":1,"attributes":{}}`, "--map=attributes=", stored},
+		{start + ",role\na,n,,1,x", "--attributes", `{"role":"x","home":{"city":"Oslo","zip":1}}`},
+		{start + ",role,age\na,n,,1,,5", "--attributes", `{"home":{"city":"Oslo","zip":1},"age":"5"}`},
+		{start + ",home\na,n,,1,{}", "--attributes --type=home=json", `{"role":"admin","home":{}}`},
+		{start + ",attributes.home.city\na,n,,1,Rome", "--attributes", `{"role":"admin","home":{"zip":1,"city":"Rome"}}`},
+		{start + ",attributes.home.city,attributes.x.y\na,n,,1,,", "--attributes", `{"role":"admin","home":{"zip":1}}`},
+		{"sub,name,email,group,role\na,n,,1,", "--from=cognito --trust-ids --map=email=email", `{"home":{"city":"Oslo","zip":1}}`},
+		{start + ",attributes\na,n,,1,", "", ""},
+		{`{"id":"a","name":"n","email":"","group":1}`, "", ""},
+	} {
+		r.expectImport(`{"id":"a","name":"old","email":"old","group":2,"attributes":`+stored+"}", "--on-conflict=replace", "1 changed")
+
+		r.expectImport(c.text, "--on-conflict=replace "+c.flags, "1 changed")
+		got, want := r.storedUser("a"), api.User{ID: "a", Name: "n", Group: 1, Attributes: []byte(c.want)}
+		if !api.SameUser(&got, &want) || got.Meta.Created != wire.FormatTime(1000) {
+			t.Errorf("%q %s: found %+v", c.text, c.flags, got)
+		}
+	}
+}
+
 func TestImportWhereReplaceIsMissing(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
@@ -139,7 +173,7 @@ func TestImportSaysWhatToDo(t *testing.T) {
 		}
 	}
 
-	for text, loses := range map[string]bool{plain: true, full: false} {
+	for text, loses := range map[string]bool{ada: true, plain: false, full: false} {
 		_, output, _ := r.runImport(text, "--on-conflict=replace", "--dry-run")
 		if strings.Contains(output, "lose any attributes") != loses {
 			t.Errorf("%q: %s", text, output)

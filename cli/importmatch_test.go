@@ -30,7 +30,7 @@ func TestMatchByEmail(t *testing.T) {
 		r.expectImport(text, "--match=email --first=4", "0 created, 0 changed, 1 skipped")
 		r.expectImport(text, "--match=email --on-conflict=fail", "0 created, 0 changed, 0 skipped, 6 rejected")
 		r.expectImport(text, "--match=email --on-conflict=replace", "0 created, 3 changed")
-		r.expectImport(text, "--match=email --from=supabase", "expected --on-conflict skip or fail")
+		r.expectImport(text, "--match=email --from=supabase --on-conflict=merge", "expected --on-conflict skip or fail")
 		r.expectUser("ines", `"name":"Ines","email":"ines@x","group":5`)
 
 		r.expectImport("id,name,email,group\na,A,other@x,1\nb,I,ines@x,2\nc,C,c@x,3\n", "--match=email",

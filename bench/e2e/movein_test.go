@@ -31,7 +31,7 @@ func TestMoveIn(t *testing.T) {
 		}
 	}
 
-	const from = "--from=auth0 --group=1"
+	const from, merge = "--from=auth0 --group=1", " --on-conflict=merge"
 	const user = `{"user_id":"auth0|f1","name":"Mo","email":"mo@x","created_at":"2020-01-01T00:00:00Z",` +
 		`"app_metadata":{"admin":true},"identities":[{"access_token":"HUSH"}]}`
 	const hash = `{"_id":{"$oid":"f1"},"email":"old@x","connection":"db","passwordHash":"HUSH1"}`
@@ -42,9 +42,12 @@ func TestMoveIn(t *testing.T) {
 	load(0, hash, from, "1 changed")
 	load(0, strings.Replace(hash, `"connection":"db",`, "", 1), from, "0 created, 0 changed, 1 skipped")
 	load(0, `{"_id":{"$oid":"f1"}}`, from, "0 created")
-	load(0, user+"\n"+hash, from, "0 created, 0 changed, 2 skipped")
-	load(1, strings.Replace(user, "2020", "2021", 1), from, "may be another person")
-	load(0, later, from, "1 changed")
+	load(0, strings.Replace(hash, "HUSH1", "HUSH0", 1), from, "keeps the other password")
+	load(0, strings.Replace(hash, "HUSH1", "", 1), from+" --on-conflict=skip", "1 skipped")
+	load(1, later, from, "already exists")
+	load(0, user+"\n"+hash, from+merge, "0 created, 0 changed, 2 skipped")
+	load(1, strings.Replace(user, "2020", "2021", 1), from+merge, "may be another person")
+	load(0, later, from+merge, "1 changed")
 	expect(`"name":"Mo","email":"mo@x"`, `"app_metadata":{}`, `"password":"HUSH1"`)
 
 	load(0, later+"\n"+hash, from+" --on-conflict=replace", "1 changed, 1 skipped")
@@ -60,7 +63,7 @@ func TestMoveIn(t *testing.T) {
 		load(0, changed, "--on-conflict="+mode, "1 changed")
 		expect(`"password":"HUSH ` + mode)
 
-		load(0, "id,name,password\n7,Al,HUSH", "--from=django --group=1", "0 rejected")
+		load(0, "id,name,password\n7,Al,HUSH", "--from=django --group=1"+merge, "0 rejected")
 		load(0, "id,name,password\n7,Al,!unusable", "--from=django --group=1 --on-conflict="+mode, "1 changed")
 		expect(`{"id":"7","name":"Al","email":"","group":1}`)
 	}
@@ -89,7 +92,7 @@ func TestMoveIn(t *testing.T) {
 		load(0, linkedHash("[REDACTED]"), from+" --on-conflict="+mode, "has a placeholder")
 	}
 	expect(`"login_blocked":true,"password":"` + good)
-	load(0, strings.Replace(linked, "true", "false", 1), from, "1 changed")
+	load(0, strings.Replace(linked, "true", "false", 1), from+merge, "1 changed")
 	expect(`"f2"}],"password":"` + good)
 
 	const own = "id,email,login_key,has_api_key,old token\n8,d@x,,t,\n9,e@x,HUSH,t,x"
@@ -99,8 +102,8 @@ func TestMoveIn(t *testing.T) {
 		t.Error("a flag has become private")
 	}
 
-	load(1, "id,email\n9,other@x", "--from=django --group=1", "may be another person")
-	load(0, "id,email\n9,other@x", "--from=django --group=1 --on-conflict=merge", "1 changed")
+	load(1, "id,email\n9,other@x", "--from=django --group=1"+merge, "may be another person")
+	load(0, "id,email\n9,other@x", "--from=django --group=1 --trust-ids"+merge, "1 changed")
 
 	load(0, `{"id":"p","name":"n","group":1,"attributes":{"password":"HUSH","pwd":"x"}}`, "", "it is not private")
 	if said := c.tandemSays(0, []string{"import", file, "--on-conflict=skip"}, "pwd"); strings.Contains(said, "password") {
@@ -109,6 +112,6 @@ func TestMoveIn(t *testing.T) {
 
 	const locked = `{"id":"c","primary_email_address":"c@x","locked":true,"lockout_expires_in_seconds":60}`
 	load(0, locked, "--from=clerk --group=1", "1 created")
-	load(0, locked, "--from=clerk --group=1", "1 skipped")
-	load(0, strings.Replace(locked, "60", "90", 1), "--from=clerk --group=1", "1 changed")
+	load(0, locked, "--from=clerk --group=1"+merge, "1 skipped")
+	load(0, strings.Replace(locked, "60", "90", 1), "--from=clerk --group=1"+merge, "1 changed")
 }

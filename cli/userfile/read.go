@@ -58,7 +58,7 @@ type Options struct {
 	Group       *int64 // if not nil, the group of the users that have none
 	Attributes  bool   // columns and members that are not fields of a user become attributes
 	KeepCreated bool   // read the users' creation times
-	Replaces    bool   // the users will replace stored ones, so note if the file cannot have attributes
+	Replaces    bool   // the users will replace stored ones
 	Merges      bool   // the users will be merged into stored ones, and so may lack fields
 }
 

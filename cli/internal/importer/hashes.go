@@ -71,6 +71,12 @@ func linkedAccount(user api.User) string {
 	return "auth0|" + members.Text(members.At(identities[i], "user_id"))
 }
 
+// fillsPassword reports whether a line has a hash that only a user without a password gets. Any other user may have
+// chosen a new one since the export.
+func fillsPassword(user *fileUser, flags Flags) bool {
+	return user.HashOf != "" && !overwrites(flags.OnConflict)
+}
+
 // keepGoodHash returns a line's account with the stored hash, if only that is well-formed.
 func keepGoodHash(line *fileLine, stored, given api.User) api.User {
 	if !line.HasBadHash {

@@ -68,7 +68,7 @@ func doubtIdentity(line *fileLine, stored map[string]api.User, flags Flags) {
 	user, exists := stored[line.ID]
 
 	switch {
-	case !exists && flags.OnConflict == conflictMerge && !flags.isImplied:
+	case !exists && flags.OnConflict == conflictMerge:
 		reject(line, http.StatusNotFound, unmatched+"; add that id, or use --match email")
 	case !exists:
 		line.warning = unmatched + " and who now has two users; --match email finds users by their emails"

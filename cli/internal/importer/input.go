@@ -117,7 +117,7 @@ func readingOptions(ctx context.Context, flags Flags, tempDir string, notes chan
 	options := flags.Options
 	options.TempDir = tempDir
 	options.Replaces = flags.OnConflict == conflictReplace
-	options.Merges = flags.OnConflict == conflictMerge && !flags.isImplied
+	options.Merges = flags.OnConflict == conflictMerge
 	options.Note = func(note string) {
 		select {
 		case notes <- note:

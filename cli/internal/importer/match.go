@@ -34,8 +34,7 @@ type lineMatch struct {
 // openMatch returns the field by which an import looks users up, if any. Without --match, that is the email if it gives
 // the lines their ids and users are expected, because those that were created otherwise would get duplicates.
 func openMatch(gateway httpapi.Client, flags Flags) (lookup.Field, error) {
-	overwrites := flags.OnConflict == conflictMerge || flags.OnConflict == conflictReplace
-	if flags.Match != "" && flags.From != "" && overwrites {
+	if flags.Match != "" && flags.From != "" && overwrites(flags.OnConflict) {
 		return lookup.Field{}, errors.New("with --from, expected --on-conflict skip or fail; otherwise an account with " +
 			"somebody else's unconfirmed address would set that user's password")
 	}
@@ -46,7 +45,7 @@ func openMatch(gateway httpapi.Client, flags Flags) (lookup.Field, error) {
 	mapping, _ := fields.ParseMapping(flags.Map, systems.Choose(flags.From, nil)) // the file's reader reports an error
 	id := strings.ToLower(mapping[fields.ID])
 	isEmail := strings.Contains(id, "mail") || (id != "" && strings.EqualFold(id, mapping[fields.Email]))
-	expectsUsers := !flags.isImplied && flags.OnConflict != conflictFail
+	expectsUsers := flags.OnConflict != conflictFail
 	isOffline := flags.DryRun && flags.OnConflict != conflictMerge
 	if !isEmail || !expectsUsers || isOffline {
 		return lookup.Field{}, nil
@@ -195,7 +194,7 @@ func planMatched(line *fileLine, holder lookup.Holder, flags Flags) {
 // previewConflict gives a line of a dry run the state that it would get because its user exists.
 func previewConflict(line *fileLine, flags Flags) {
 	line.State = bulk.Changed
-	if flags.OnConflict == conflictFail || flags.OnConflict == conflictSkip {
+	if !overwrites(flags.OnConflict) {
 		line.State, line.Reason = bulk.Exists, "a user already has its "+flags.Match
 	}
 }

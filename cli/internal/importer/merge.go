@@ -15,6 +15,7 @@ import (
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/merge"
+	"tandem/cli/userfile/systems"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard/attributes"
@@ -29,7 +30,10 @@ const maxMergeRounds = 10
 // maxShortID is the length up to which api.MaxIDs ids fit in a URL; see bulk.MaxLookup.
 const maxShortID = 64
 
-const trustAdvice = "; if you meant that, use --trust-edits"
+const (
+	trustAdvice   = "; if you meant that, use --trust-edits"
+	anotherPerson = ", and so may be another person; if not, use --trust-ids"
+)
 
 // readStored returns those of some users that exist, by id.
 func readStored(gateway httpapi.Client, ids []string) (map[string]api.User, error) {
@@ -88,7 +92,11 @@ func planMerges(gateway httpapi.Client, lines []*fileLine, flags Flags) (httpapi
 	for i, line := range lines {
 		ids[i], users[i] = line.ID, userOf(line)
 		keys := members.Names(members.Of(users[i].Attributes))
-		keys = slices.Concat(keys, line.Change.Cleared, line.Change.Unknown)
+		if line.Change.Mirrors {
+			keys = slices.Concat(keys, line.Change.Cleared, line.Change.Unknown)
+		} else { // only another system's export removes a private attribute
+			line.Change.Cleared = slices.DeleteFunc(line.Change.Cleared, isPrivate)
+		}
 		hasPrivate = hasPrivate || slices.ContainsFunc(keys, isPrivate)
 		hasEdits = hasEdits || line.Change.Base != ""
 	}
@@ -112,9 +120,9 @@ func planMerges(gateway httpapi.Client, lines []*fileLine, flags Flags) (httpapi
 		switch {
 		case line.match.isFound && lookup.ValueOf(flags.matchField, before).Key != line.match.Key:
 			reject(line, http.StatusPreconditionFailed, "user "+line.ID+" lost its "+flags.Match+" during the import")
-		case !exists && merge.IsUntouched(line.Change):
+		case !exists && merge.IsUntouched(line.Change) && line.OnlyChanges:
 			line.State = bulk.Unchanged
-		case !exists && line.Change.Base != "":
+		case !exists && line.Change.Base != "" && line.OnlyChanges:
 			reject(line, http.StatusNotFound, "user "+line.ID+" was edited in the file, but deleted in the cluster since "+
 				"the export")
 		case !exists && line.HashOf != "":
@@ -148,8 +156,8 @@ func planMerges(gateway httpapi.Client, lines []*fileLine, flags Flags) (httpapi
 
 // planChange plans the merge of a line into a stored user, and returns the result.
 func planChange(line *fileLine, stored, given api.User, flags Flags) api.User {
-	kept, replaces := stored, line.Change.Replaces
-	if replaces {
+	kept, replaces := stored, flags.OnConflict == conflictReplace && line.HashOf == ""
+	if line.Change.Replaces && !line.Change.KeepsOthers {
 		kept.Attributes = []byte(attributes.Keep("", string(stored.Attributes), line.private))
 	}
 	user, err := merge.Apply(line.Change, kept, given)
@@ -159,6 +167,8 @@ func planChange(line *fileLine, stored, given api.User, flags Flags) api.User {
 	if line.Change.Base != "" && !flags.TrustEdits {
 		accident = merge.Accident(line.Change, stored, user)
 	}
+	hasPassword := !members.IsEmpty(members.At(stored.Attributes, systems.PasswordKey))
+	checksPerson := line.Change.Mirrors && !flags.TrustIDs
 
 	switch {
 	case err != nil:
@@ -170,14 +180,17 @@ func planChange(line *fileLine, stored, given api.User, flags Flags) api.User {
 			line.warning = "user " + line.ID + " keeps its " + changed + ", which changed after the export; to take " +
 				"back an edit that you have imported, export again"
 		}
+	case hasPassword && fillsPassword(&line.fileUser, flags):
+		line.State = bulk.Unchanged
+		line.warning = "user " + line.ID + " keeps the other password that it has; --on-conflict merge overwrites it"
 	case accident != "":
 		refuse(accident + trustAdvice)
 	case line.IsAdded && flags.isImplied:
 		refuse("already exists, but its row has no " + fields.BaseTitle + "; export it again")
-	case (flags.isImplied || replaces) && merge.IsNamesake(stored, user):
-		refuse("exists with another creation time, and so may be another person; if not, use --on-conflict merge")
-	case (flags.isImplied || replaces) && line.Change.Mirrors && merge.IsStranger(stored, given):
-		refuse("exists with another email or username, and so may be another person; if not, use --on-conflict merge")
+	case checksPerson && merge.IsNamesake(stored, user):
+		refuse("exists with another creation time" + anotherPerson)
+	case checksPerson && merge.IsStranger(stored, given):
+		refuse("exists with another email or username" + anotherPerson)
 	default:
 		line.State, line.merged = bulk.Pending, api.AppendUser(nil, api.RecordOf(&user), api.Include{})
 		line.Op, line.Condition = "replace", fmt.Sprintf(`,"if_match":%q`, stored.Meta.ETag)

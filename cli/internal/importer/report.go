@@ -226,7 +226,8 @@ func countBatch(p tracker, batch lineBatch, flags Flags) (tracker, []rejectedLin
 	for _, line := range batch.lines {
 		end = position{line.Line, line.offset}
 
-		isWrittenWhole := line.State == bulk.Created || (line.State == bulk.Changed && !line.merges)
+		isReplaced := line.State == bulk.Changed && (!line.merges || line.Change.KeepsOthers)
+		isWrittenWhole := line.State == bulk.Created || isReplaced
 		if isWrittenWhole && !line.Filled[fields.Name] {
 			p.withoutName++
 		}

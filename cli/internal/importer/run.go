@@ -27,6 +27,7 @@ type Flags struct {
 	command.SummaryFlags
 	File, Rejected     string
 	DryRun, TrustEdits bool
+	TrustIDs           bool
 	OnConflict         ConflictMode
 	First              int
 
@@ -111,17 +112,18 @@ func Run(std command.Streams, given Flags) error {
 
 // withDefaults fills in the flags whose defaults depend on --from or --match.
 func withDefaults(flags Flags) Flags {
-	if flags.Match != "" {
+	flags.isImplied = flags.OnConflict == "" && flags.Match == ""
+	if flags.Match != "" && flags.From == "" {
 		flags.OnConflict = cmp.Or(flags.OnConflict, conflictMerge)
 	}
-	flags.isImplied = flags.OnConflict == ""
-	if flags.From != "" {
-		flags.OnConflict, flags.KeepCreated = cmp.Or(flags.OnConflict, conflictMerge), true
-	}
 	flags.OnConflict = cmp.Or(flags.OnConflict, conflictFail)
+	flags.KeepCreated = flags.KeepCreated || flags.From != ""
 
 	return flags
 }
+
+// overwrites reports whether the lines of a file change the users that exist.
+func overwrites(mode ConflictMode) bool { return mode == conflictMerge || mode == conflictReplace }
 
 // checkInput returns the size of the input, or 0 if it is not a regular file. It fails if the input is also the
 // --rejected file, because the import would then read the lines that it appends, without end.

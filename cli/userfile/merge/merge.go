@@ -3,6 +3,7 @@
 package merge
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -29,16 +30,26 @@ type Change struct {
 	// Mirrors is set for an export of another system, which is right about each top-level attribute that it has. So
 	// these are set whole, and a role that was removed from one does not survive.
 	Mirrors bool
-	Cleared []string // with Mirrors, the attributes that are empty there
+	Cleared []string // with Mirrors or KeepsOthers, the attributes that are empty there
 
 	// Replaces is set with Mirrors if the export is also right about the public attributes that it lacks.
 	Replaces bool
 	Unknown  []string // with Replaces, the credentials that were either removed or not exported
+
+	// KeepsOthers is set if the line replaces its user, but cannot speak for all attributes, as in a table without the
+	// column attributes. Those that have no column stay.
+	KeepsOthers bool
 }
 
 // Apply returns the user that results from a change. It fails if that could undo a change in the cluster, keep a
 // credential that was removed, or turn a value into a text or an object.
 func Apply(change Change, stored, line api.User) (api.User, error) {
+	if change.KeepsOthers && !change.Mirrors {
+		line.Attributes = overlay(change, stored.Attributes, line.Attributes)
+		line.Meta.Created = cmp.Or(line.Meta.Created, stored.Meta.Created)
+		return line, nil
+	}
+
 	for _, key := range change.Unknown {
 		if members.At(stored.Attributes, key) != nil {
 			return stored, fmt.Errorf("has a %s, but the file seems to have none at all; export it with the hashes, "+
@@ -70,6 +81,8 @@ func Apply(change Change, stored, line api.User) (api.User, error) {
 	switch {
 	case change.Base != "" && change.Fields[fields.Attributes]:
 		user.Attributes = line.Attributes
+	case change.KeepsOthers:
+		user.Attributes = overlay(change, stored.Attributes, line.Attributes)
 	case change.Mirrors:
 		user.Attributes = mirror(stored.Attributes, line.Attributes, change.Cleared)
 	case change.Base == "":
@@ -141,6 +154,30 @@ func kindAt(t *members.Tree, path []string) jsontext.Kind {
 	}
 
 	return t.Value.Kind()
+}
+
+// overlay returns the stored attributes with the cells of a row in place of those that its table has columns for.
+func overlay(change Change, stored, given []byte) []byte {
+	if change.Nested == nil {
+		return mirror(stored, given, change.Cleared)
+	}
+
+	// A column such as attributes.address.city says nothing about the rest of the address.
+	old, patched := &members.Tree{Value: stored}, string(stored)
+	isNested := map[string]bool{}
+	for _, path := range change.Nested {
+		isNested[path[0]] = true
+		if kindAt(old, path[:len(path)-1]) == '{' {
+			removal := members.Nest([]members.Member{{Value: jsontext.Value("null")}}, map[int][]string{0: path})
+			patched = attributes.Merge(patched, string(members.Object(removal)))
+		}
+	}
+	patched = attributes.Merge(patched, string(given))
+
+	whole := slices.DeleteFunc(members.Of(given), func(member members.Member) bool { return isNested[member.Name] })
+	cleared := slices.DeleteFunc(slices.Clone(change.Cleared), func(key string) bool { return isNested[key] })
+
+	return mirror([]byte(patched), members.Object(whole), cleared)
 }
 
 func mirror(stored, given []byte, cleared []string) []byte {
