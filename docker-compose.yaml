@@ -4,6 +4,7 @@
 #   TANDEM_HTTP_ADDRESS                 host address of the gateway, by default 127.0.0.1; 0.0.0.0 opens it to the
 #                                       network, where anyone then has all rights unless you set TANDEM_TOKENS
 #   TANDEM_HTTP_PORT            8080    host port of the gateway
+#   TANDEM_ALLOWED_HOSTS                host names with dots by which clients address a gateway without tokens
 #   TANDEM_CLUSTER              tandem  cluster name; a node rejects another cluster's data
 #   TANDEM_SHARDS               24      number of shards; fixed at the first start
 #   TANDEM_INDEXES              email   indexes that a new cluster starts with, such as email:unique,created; empty for none
@@ -128,6 +129,7 @@ services:
       TANDEM_COLOCATED: 4
       TANDEM_AGGREGATORS: ${TANDEM_AGGREGATORS:-}
       TANDEM_CONSOLE_URL: http://localhost:${TANDEM_HTTP_PORT:-8080}/
+      TANDEM_ALLOWED_HOSTS: ${TANDEM_ALLOWED_HOSTS:-}
       TANDEM_TOKENS: ${TANDEM_TOKENS:-}
       TANDEM_TOKEN: ${TANDEM_TOKEN:-} # for "docker compose exec gateway tandem"
     volumes:

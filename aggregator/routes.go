@@ -27,9 +27,10 @@ func monitoringRoutes(l loop) *http.ServeMux {
 	return mux
 }
 
-func allRoutes(l loop) *http.ServeMux {
+// allRoutes adds the users. hosts are from api.AllowedHosts.
+func allRoutes(l loop, hosts []string) *http.ServeMux {
 	mux := monitoringRoutes(l)
-	mux.HandleFunc("GET /api/user/{id}", userHandler(l))
+	mux.HandleFunc("GET /api/user/{id}", userHandler(l, hosts))
 	mux.HandleFunc("GET /api/user", rejectList)
 	mux.HandleFunc("GET /api/user/{$}", rejectList)
 
@@ -64,8 +65,13 @@ func ask(l loop, w http.ResponseWriter, r *http.Request, id string) answer {
 }
 
 // userHandler returns the handler of GET /api/user/{id}.
-func userHandler(l loop) http.HandlerFunc {
+func userHandler(l loop, hosts []string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		if foreign := api.ForeignHost(r, hosts); foreign != "" && !l.certs.On() {
+			writeProblem(w, api.CodeForeignHost, api.ForeignHostDetail(foreign))
+			return
+		}
+
 		withMeta := r.URL.RawQuery == forward.MetaQuery
 		if r.URL.RawQuery != "" && !withMeta {
 			writeProblem(w, api.CodeInvalidParameter, onlyByID)

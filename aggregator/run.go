@@ -36,6 +36,11 @@ func Run(ctx context.Context, s Settings, log *slog.Logger) error {
 		return err
 	}
 
+	hosts, err := api.AllowedHosts(s.AllowedHosts, s.Listen)
+	if err != nil {
+		return err
+	}
+
 	gateway, err := httpapi.New(s.Feed, 0)
 	if err != nil {
 		return err
@@ -77,7 +82,7 @@ func Run(ctx context.Context, s Settings, log *slog.Logger) error {
 	if source.On() {
 		listener = forward.AcceptGateways(listener, source, log)
 	}
-	defer serve(listener, allRoutes(l)).Close()
+	defer serve(listener, allRoutes(l, hosts)).Close()
 	log.Info("serving users", "listen", listener.Addr().String())
 
 	return follow(ctx, l, gateway, state.Position)

@@ -291,3 +291,25 @@ func TestOnlyGatewaysReadFromAProtectedAggregator(t *testing.T) {
 		}
 	}
 }
+
+func TestForeignHostsReadNoUser(t *testing.T) {
+	r := newRig(t)
+	r.settings.TLS.Insecure = true
+	r.settings.AllowedHosts = []string{"reads.example"}
+	defer r.start(connection{"", clusterA, line("copy", "a", 1) + checkpoint("t1"), true})()
+	r.await("a", "200")
+
+	for target, want := range map[string]int{"other.example/api/user/a": 403, "reads.example/api/user/a": 200,
+		"aggregator/api/user/a": 200, "other.example/metrics": 200} {
+		request, err := http.NewRequest("GET", "http://"+target, nil)
+		must(t, err)
+		request.URL.Host = r.settings.Listen // the header keeps the name
+
+		response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+		must(t, err)
+		response.Body.Close()
+		if response.StatusCode != want {
+			t.Errorf("%s: got %s, want %d", target, response.Status, want)
+		}
+	}
+}

@@ -15,13 +15,14 @@ import (
 
 // Settings are an aggregator's flags.
 type Settings struct {
-	Partition     string `help:"The shards to keep: those whose number modulo COUNT is INDEX." default:"0/1" placeholder:"INDEX/COUNT"`
-	Listen        string `help:"Address on which gateways read users. It also serves /readyz and /metrics." default:"127.0.0.1:7600"`
-	MetricsListen string `name:"metrics-listen" help:"Additional address that serves only /readyz and /metrics, without TLS." placeholder:"HOST:PORT"`
-	Data          string `help:"Directory for the snapshot file. Ignored with --kafka." placeholder:"DIR"`
-	SnapshotEvery int    `name:"snapshot-every" help:"Number of events after which the changed users are saved in a snapshot." default:"100"`
-	Cluster       string `help:"Cluster name. The certificates in --certs must be issued for this cluster." default:"tandem"`
-	Health        bool   `help:"Query /readyz of the aggregator at --listen, and exit with 0 if it is ready or 1 if not." env:"-"`
+	Partition     string   `help:"The shards to keep: those whose number modulo COUNT is INDEX." default:"0/1" placeholder:"INDEX/COUNT"`
+	Listen        string   `help:"Address on which gateways read users. It also serves /readyz and /metrics." default:"127.0.0.1:7600"`
+	MetricsListen string   `name:"metrics-listen" help:"Additional address that serves only /readyz and /metrics, without TLS." placeholder:"HOST:PORT"`
+	Data          string   `help:"Directory for the snapshot file. Ignored with --kafka." placeholder:"DIR"`
+	SnapshotEvery int      `name:"snapshot-every" help:"Number of events after which the changed users are saved in a snapshot." default:"100"`
+	Cluster       string   `help:"Cluster name. The certificates in --certs must be issued for this cluster." default:"tandem"`
+	AllowedHosts  []string `name:"allowed-hosts" help:"Comma-separated host names by which clients other than gateways may address an aggregator without --certs. IP addresses, names without dots and the host of --listen are always allowed." placeholder:"NAME"`
+	Health        bool     `help:"Query /readyz of the aggregator at --listen, and exit with 0 if it is ready or 1 if not." env:"-"`
 
 	Feed       httpapi.Flags    `embed:""`
 	Kafka      kafka.Flags      `embed:""`

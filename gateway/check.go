@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"tandem/gateway/api"
 	"tandem/gateway/auth"
 	"tandem/gateway/forward"
 	"tandem/gateway/rest"
@@ -76,6 +77,10 @@ func check(c config) ([]proc.Member, shard.Layout, error) {
 		}
 	}
 
+	if _, err := allowedHosts(c); err != nil {
+		return nil, layout, fmt.Errorf("%w: %w", proc.ErrSettings, err)
+	}
+
 	if _, err := rest.ParseProxies(c.TrustedProxies); err != nil {
 		return nil, layout, fmt.Errorf("%w: --trusted-proxies: %w", proc.ErrSettings, err)
 	}
@@ -105,6 +110,16 @@ func check(c config) ([]proc.Member, shard.Layout, error) {
 func isOrigin(text string) bool {
 	u, err := url.Parse(text)
 	return err == nil && u.Host != "" && u.Scheme+"://"+u.Host == strings.ToLower(text)
+}
+
+// allowedHosts returns the names that a gateway without tokens serves, beyond those that every such gateway does.
+func allowedHosts(c config) ([]string, error) {
+	own := []string{c.Listen}
+	if console, err := url.Parse(c.ConsoleURL); err == nil {
+		own = append(own, console.Host)
+	}
+
+	return api.AllowedHosts(c.AllowedHosts, own...)
 }
 
 func hasTokens(c config) bool { return c.Tokens != "" || c.JWTKeys != "" }

@@ -15,8 +15,8 @@ import (
 )
 
 // reloadable lists the flags that take effect on SIGHUP. All others need a restart.
-var reloadable = []string{"deadline", "attempt-timeout", "slow-request", "slow-kb", "cors-origins", "log-format",
-	"log-level"}
+var reloadable = []string{"deadline", "attempt-timeout", "slow-request", "slow-kb", "cors-origins", "allowed-hosts",
+	"log-format", "log-level"}
 
 // handlers is the chain of HTTP handlers withCORS → api → routes. A reload replaces withCORS and routes, but keeps api,
 // which has the state of the rate limits and tokens. The fast path (package front) calls api directly. It needs no
@@ -25,17 +25,30 @@ type handlers struct {
 	withCORS *atomic.Pointer[http.Handler]
 	api      http.Handler
 	routes   *atomic.Pointer[http.Handler]
+
+	isOpen bool // the gateway takes no tokens
 }
 
 // newHandlers builds the chain from its end. lookup is nil if the gateway takes no tokens.
 func newHandlers(c config, service *rest.Service, lookup auth.Lookup) handlers {
 	h := handlers{withCORS: new(atomic.Pointer[http.Handler]), routes: new(atomic.Pointer[http.Handler])}
-	h.routes.Store(new(rest.Routes(service)))
+	h.isOpen = lookup == nil
+	storeRoutes(h, c, service)
 	limited := rest.LimitRequests(service, rest.Authorize(service, lookup, delegate(h.routes)))
 	h.api = rest.TrustProxies(service.Config.TrustedProxies, limited)
 	h.withCORS.Store(new(rest.AllowOrigins(c.CorsOrigins, h.api)))
 
 	return h
+}
+
+// storeRoutes builds the end of the chain. Both the fast path and net/http pass through it.
+func storeRoutes(h handlers, c config, service *rest.Service) {
+	routes := rest.Routes(service)
+	if h.isOpen {
+		hosts, _ := allowedHosts(c) // check has already validated them
+		routes = rest.RefuseWebPages(service, hosts, c.CorsOrigins, routes)
+	}
+	h.routes.Store(&routes)
 }
 
 // delegate passes each request to the handler that is current when it arrives.
@@ -68,7 +81,7 @@ func runReload(service *rest.Service, h handlers, current *kong.Application, out
 
 		proc.SetLog(output, next.LogSettings)
 		admission.SetDeadline(service.Gate, budgetOf(next))
-		h.routes.Store(new(rest.Routes(reconfigured(*service, next))))
+		storeRoutes(h, next, reconfigured(*service, next))
 		h.withCORS.Store(new(rest.AllowOrigins(next.CorsOrigins, h.api)))
 		service.Log.Info("settings reloaded", "taken", applied, "after a restart", needRestart)
 	}

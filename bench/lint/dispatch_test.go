@@ -40,6 +40,7 @@ var middleware = []string{
 	"gateway/rest.AllowOrigins: handler.ServeHTTP",
 	"gateway/rest.LimitRequests: next.ServeHTTP",
 	"gateway/rest.Authorize: next.ServeHTTP",
+	"gateway/rest.RefuseWebPages: next.ServeHTTP",
 	"gateway/rest.withConsolePolicy: next",
 	"gateway/rest.admitted: h",
 	"gateway/rest.preferAggregator: fromShard",

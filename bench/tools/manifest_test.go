@@ -79,7 +79,9 @@ func TestManifest(t *testing.T) {
 		}
 		told := []string{}
 		for _, one := range pod.Spec.Containers[0].Env {
-			told = append(told, one.Name)
+			if one.Name != "NAMESPACE" { // only for use in another variable
+				told = append(told, one.Name)
+			}
 		}
 		for name := range settings.Data {
 			told = append(told, name)

@@ -105,6 +105,7 @@ func refusal(response *http.Response) failure {
 	switch {
 	case f.status == http.StatusGone && len(body) == 0: // a proxy may drop the body, but its own 410 would have one
 		f.byGateway = true
+	case problem.Code == api.CodeForeignHost: // no token would help
 	case f.status == http.StatusUnauthorized || f.status == http.StatusForbidden:
 		if problem.Detail != "" {
 			text = response.Status + ": " + text

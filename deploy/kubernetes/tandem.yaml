@@ -206,6 +206,12 @@ spec:
           env:
             - name: TANDEM_LISTEN
               value: 0.0.0.0:8080
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            - name: TANDEM_ALLOWED_HOSTS # without tokens, add the names of an ingress, with commas
+              value: gateway.$(NAMESPACE)
           ports:
             - name: http
               containerPort: 8080

@@ -12,6 +12,7 @@ const (
 	CodeScanRefused          = "scan_refused"
 	CodeUnauthenticated      = "unauthenticated"
 	CodeForbidden            = "forbidden"
+	CodeForeignHost          = "foreign_host"
 	CodeUserNotFound         = "user_not_found"
 	CodePathNotFound         = "path_not_found"
 	CodeMethodNotAllowed     = "method_not_allowed"
@@ -53,6 +54,7 @@ var CodeStatuses = map[string]int{
 	CodeScanRefused:          http.StatusBadRequest,
 	CodeUnauthenticated:      http.StatusUnauthorized,
 	CodeForbidden:            http.StatusForbidden,
+	CodeForeignHost:          http.StatusForbidden,
 	CodeUserNotFound:         http.StatusNotFound,
 	CodePathNotFound:         http.StatusNotFound,
 	CodeMethodNotAllowed:     http.StatusMethodNotAllowed,

@@ -84,6 +84,7 @@ func get(a *Aggregator, path string, timeout time.Duration) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
+	request.Host = "aggregator" // a name with dots would need the aggregator's --allowed-hosts
 
 	response, err := a.transport.RoundTrip(request)
 	if errors.Is(err, context.DeadlineExceeded) {

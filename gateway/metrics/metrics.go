@@ -88,7 +88,7 @@ func New() Metrics {
 		ScanReasons: counters("tandem_scans_total",
 			"Lists and counts that needed a scan and did not refuse it, by the reason in Tandem-Scan.", "reason"),
 		Unauthorized: counters("tandem_unauthorized_total",
-			"Unauthorized requests, by status: 401 without a valid token, 403 with the wrong role.", "status"),
+			"Unauthorized requests, by status: 401 without a valid token, 403 with the wrong role, host or origin.", "status"),
 		Limited: counters("tandem_limited_total",
 			"Rejected requests and connections, by limit: requests (--client-rate), connections "+
 				"(--client-connections), active (overload), or large (too many writes larger than 1 KiB).", "limit"),
