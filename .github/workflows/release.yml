@@ -33,9 +33,13 @@ jobs:
           version=$(sed -n 's/^const version = "\(.*\)"$/\1/p' internal/proc/program.go)
           [[ $GITHUB_REF_NAME == "$version" ]] || { echo "the tag is $GITHUB_REF_NAME, but the version is $version"; exit 1; }
           [[ $version != *-* ]] || { echo "$version is not a release"; exit 1; }
+      # go.mod names the oldest Go that works, which lacks every later security fix. Without a cache, nothing in the
+      # package comes from another run.
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: '1.26'
+          check-latest: true
+          cache: false
       - run: make deb
       - uses: actions/upload-artifact@v7
         with:
@@ -57,10 +61,17 @@ jobs:
             docker tag "$image" "$image:$GITHUB_REF_NAME"
             docker save "$image":{"$GITHUB_REF_NAME",latest,local} | gzip >"${image}_${GITHUB_REF_NAME#v}_amd64.tar.gz"
           done
+      - name: Copy the licences out of the gateway's image
+        run: |
+          container=$(docker create tandem-gateway)
+          for name in module-licenses debian-licenses; do
+            docker cp "$container:/usr/share/doc/tandem/$name" "tandem-$name.txt"
+          done
+          docker rm "$container"
       - uses: actions/upload-artifact@v7
         with:
           name: images
-          path: tandem-*.tar.gz
+          path: tandem-*
           if-no-files-found: error
 
   publish:
@@ -81,9 +92,8 @@ jobs:
           NOTES: >-
             The package is for Debian 12, and all files are for amd64. Check them with
             `sha256sum --check --ignore-missing SHA256SUMS`, and load an image with `docker load --input FILE`.
-            Read CHANGELOG.md before you upgrade.
+            Read CHANGELOG.md before you upgrade. The gateway's image contains glibc, under the LGPL 2.1;
+            tandem-debian-licenses.txt has its version, source and licence.
         run: |
-          # The images contain the same Go modules as the package, but not their licences.
-          dpkg-deb --fsys-tarfile tandem_*.deb | tar -xO ./usr/share/doc/tandem/module-licenses.gz >tandem-module-licenses.gz
           sha256sum tandem* >SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --verify-tag --title "$GITHUB_REF_NAME" --notes "$NOTES" tandem* SHA256SUMS

@@ -29,6 +29,22 @@ func TestImagesShareTheirBuild(t *testing.T) {
 	}
 }
 
+// An image from scratch has no other place for the licence of the glibc in its programs.
+func TestImagesHaveTheirLicenses(t *testing.T) {
+	for name, source := range map[string]string{"Dockerfile.gateway": "licenses", "Dockerfile.db": "build"} {
+		text, err := os.ReadFile(filepath.Join(root, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := "\nCOPY --from=" + source + " /out/doc/ "
+		for stage := range strings.SplitSeq(string(text), "\nFROM ") {
+			if strings.Contains(stage, "\nENTRYPOINT ") && !strings.Contains(stage, want) {
+				t.Errorf("%s: an image lacks %q:\n%s", name, want, stage)
+			}
+		}
+	}
+}
+
 // Compose builds services in parallel, and two builds of one tag fail with the containerd image store.
 func TestComposeBuildsEachTagOnce(t *testing.T) {
 	builders := map[string]string{}

@@ -23,6 +23,16 @@ func TestEveryPartOfCIRuns(t *testing.T) {
 	}
 }
 
+// With a patch number, as in go.mod, setup-go installs exactly that Go, whatever has been fixed since.
+func TestReleaseIsBuiltWithTheNewestPatchOfGo(t *testing.T) {
+	const workflow = ".github/workflows/release.yml"
+	want := wordsMatching(t, "Dockerfile.gateway", `GOLANG_IMAGE=golang:(\d+\.\d+)-`)
+	got := wordsMatching(t, workflow, `go-version: '(.*)'\s+check-latest: true`)
+	if len(got) == 0 || !slices.Equal(got, want) {
+		t.Errorf("%s asks for the latest of Go %v, want that of the images, %v", workflow, got, want)
+	}
+}
+
 // wordsMatching returns the distinct words, in order, that the first group of a pattern matches in a file.
 func wordsMatching(t *testing.T, file, pattern string) (words []string) {
 	t.Helper()

@@ -35,12 +35,7 @@ install -D -m 644 "$here/alertmanager.conf" "$root/usr/lib/systemd/system/promet
 install -D -m 644 "$here/needrestart.conf" "$root/etc/needrestart/conf.d/tandem.conf"
 echo /etc/needrestart/conf.d/tandem.conf >"$root/DEBIAN/conffiles"
 
-# The programs contain their Go modules, whose licences must accompany them.
-go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}' ./node ./gateway ./cli/tandem ./bench |
-  sort -u | while read -r module dir; do
-    printf '\n== %s\n\n' "$module"
-    find "$dir" -maxdepth 1 -type f -iregex '.*/\(un\)?\(licen[cs]e\|copying\|notice\)[^/]*' -print0 | sort -z | xargs -0r cat
-  done | gzip -9n >"$doc/module-licenses.gz"
+deploy/module-licenses.sh | gzip -9n >"$doc/module-licenses.gz"
 gzip -9n <CHANGELOG.md >"$doc/NEWS.gz"
 
 printf 'tandem (%s) unstable; urgency=medium\n\n  * See NEWS.gz for the changes.\n\n -- %s  %s\n' \
