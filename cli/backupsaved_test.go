@@ -25,7 +25,7 @@ func TestSavedBackupsRestore(t *testing.T) {
 	const saved = "../bench/testdata/saved/"
 	dirs := []string{saved + "backup-format-1-9d73a358", saved + "backup-format-2-fc060840",
 		saved + "backup-format-3-00331e70", saved + "backup-format-3-9a4e891a", saved + "backup-format-3-457cfbfe",
-		saved + "backup-format-3-cabe7a33", saved + "backup-format-3-1fc2b949"}
+		saved + "backup-format-3-cabe7a33", saved + "backup-format-3-1fc2b949", saved + "backup-format-3-d733f522"}
 	for format := 1; format <= manifest.Format; format++ {
 		dirs = append(dirs, fmt.Sprint(saved, "backup-format-", format))
 	}

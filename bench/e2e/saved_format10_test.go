@@ -11,7 +11,14 @@ import (
 // suffixes.
 func TestSavedFormat10KeepsNestedAndSparseIndexes(t *testing.T) {
 	t.Parallel()
-	checkSavedFieldIndexes(t, 10, "backup-format-3-1fc2b949", 38)
+	checkSavedFieldIndexes(t, savedSparse)
+}
+
+// Without db-1's directory, the last changes to the shards that it led, also to private attributes, are only in the
+// suffixes of db-3, which was added.
+func TestSavedProtocol11KeepsIndexesAndPrivateAttributesAfterAResize(t *testing.T) {
+	t.Parallel()
+	checkSavedFieldIndexes(t, savedResized)
 }
 
 // scansForMissingValues is hasLists for lists in the order of a sparse index, whose first page reaches the users

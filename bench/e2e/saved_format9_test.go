@@ -8,25 +8,40 @@ import (
 	"tandem/bench/check"
 	"tandem/gateway/api"
 	"tandem/node/store"
+	"tandem/shard"
+)
+
+// indexedRelease is a release whose saved cluster has indexes on fields.
+type indexedRelease struct {
+	format  int
+	archive string
+	layout  shard.Layout
+	backup  string
+	changes int // in the cluster, since the end of the backup
+}
+
+var (
+	savedDense   = indexedRelease{9, "format-9", savedLayouts[9], "backup-format-3-cabe7a33", 35}
+	savedSparse  = indexedRelease{10, "format-10", savedLayouts[10], "backup-format-3-1fc2b949", 38}
+	savedResized = indexedRelease{10, "format-10-d733f522", shard.Layout{Nodes: 4, Shards: 10}, "backup-format-3-d733f522", 36}
 )
 
 // Without db-1's directory, the last changes to the indexed fields of the shards that it led are only in db-0's
 // suffixes.
 func TestSavedFormat9KeepsFieldIndexes(t *testing.T) {
 	t.Parallel()
-	checkSavedFieldIndexes(t, 9, "backup-format-3-cabe7a33", 35)
+	checkSavedFieldIndexes(t, savedDense)
 }
 
-// checkSavedFieldIndexes starts the saved cluster of a format, with and without db-1's directory. backup and changes are
-// the arguments of continuesSavedBackup.
-func checkSavedFieldIndexes(t *testing.T, format int, backup string, changes int) {
+// checkSavedFieldIndexes starts a release's saved cluster, with and without db-1's directory.
+func checkSavedFieldIndexes(t *testing.T, r indexedRelease) {
 	for name, losesLeader := range map[string]bool{"all nodes": false, "without db-1": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			plan, users := unpackSaved(t, format)
+			plan, users := unpackArchive(t, r.archive, r.layout)
 			for _, node := range plan.Names {
-				if got, err := store.CheckFormat(filepath.Join(plan.Dir, node)); err != nil || got != format {
-					t.Fatalf("%s: got format %d (error: %v), want %d", node, got, err, format)
+				if got, err := store.CheckFormat(filepath.Join(plan.Dir, node)); err != nil || got != r.format {
+					t.Fatalf("%s: got format %d (error: %v), want %d", node, got, err, r.format)
 				}
 			}
 			if losesLeader {
@@ -37,12 +52,12 @@ func checkSavedFieldIndexes(t *testing.T, format int, backup string, changes int
 			c.hasSavedUsers(t, users)
 			c.hasSavedIndexes(t, users)
 			c.servesFromIndexes(t, c.savedResponses(t, "lists.json"))
-			if format >= store.SparseIndexFormat {
+			if r.format >= store.SparseIndexFormat {
 				c.scansForMissingValues(t, c.savedResponses(t, "sparse.json"))
 			}
 			if !losesLeader {
-				c.hasSavedEvents(t, format)
-				c.continuesSavedBackup(t, backup, changes)
+				c.hasSavedEvents(t, r.format)
+				c.continuesSavedBackup(t, r.backup, r.changes)
 			}
 			c.hasSavedConstraints(t, users, 2)
 			c.acceptsSavedETag(t, users["u1"])
@@ -52,16 +67,16 @@ func checkSavedFieldIndexes(t *testing.T, format int, backup string, changes int
 
 func TestSavedBackupRestoresFieldIndexes(t *testing.T) {
 	t.Parallel()
-	for format, backup := range map[int]string{9: "backup-format-3-cabe7a33", 10: "backup-format-3-1fc2b949"} {
-		t.Run(backup, func(t *testing.T) {
+	for _, r := range []indexedRelease{savedDense, savedSparse, savedResized} {
+		t.Run(r.backup, func(t *testing.T) {
 			t.Parallel()
-			saved, _ := unpackSaved(t, format)
+			saved, _ := unpackArchive(t, r.archive, r.layout)
 			lists := (&testCluster{plan: saved}).savedResponses(t, "restored.json")
 
 			plan := planTest(t, 3)
 			plan.Shards = saved.Shards // a list without an order goes by shard
 			c := startPlan(t, plan)
-			c.mustTandem("restore", "../testdata/saved/"+backup)
+			c.mustTandem("restore", "../testdata/saved/"+r.backup)
 			c.servesFromIndexes(t, lists)
 		})
 	}
