@@ -125,7 +125,7 @@ func TestFullDiskDoesNotCorruptTheWAL(t *testing.T) {
 	t.Parallel()
 	c, control := startWithShims(t)
 	dir := filepath.Join(c.plan.Dir, c.plan.Names[0])
-	probe, log, number := filepath.Join(dir, "probe"), dir+".log", 0
+	probe, log, number := filepath.Join(dir, "tandem-probe.tmp"), dir+".log", 0
 	create := func(n int) {
 		for range n {
 			number++ // the outcome of the create does not matter

@@ -77,6 +77,7 @@ func (c *testCluster) rescueLostWrites() {
 
 	for _, dir := range copies {
 		c.awaitAdvice("DEGRADED", "`tandem-node export '"+dir+"' FILE`", "`tandem-node forget '"+dir+"'`")
+		nodeCommand(c.t, []string{"forget", dir}, 1, "has lost")
 		file := filepath.Join(c.t.TempDir(), "users.ndjson")
 		nodeCommand(c.t, []string{"export", dir, file}, 0, "wrote")
 		c.mustTandem("import", file, "--on-conflict", "skip", "--keep-created")
@@ -93,7 +94,7 @@ func (c *testCluster) forgetLostWrites() {
 	awaitText(c.t, "gateway status", func() (string, error) {
 		copies, _ := filepath.Glob(filepath.Join(c.plan.Dir, "db-*", "dropped-*-lost-writes-*"))
 		for _, dir := range copies {
-			nodeCommand(c.t, []string{"forget", dir}, 0, "deleted")
+			nodeCommand(c.t, []string{"forget", "--force", dir}, 0, "deleted")
 		}
 		_, text := runGatewayStatus(c.t, c.plan.HTTP)
 

@@ -19,7 +19,8 @@ var erasers = map[string]struct {
 	why    string
 }{
 	"node/store.PruneAsideCopies": {1, "it asks shard.FateOf"},
-	"node/store.RemoveAsideCopy":  {1, "an operator has named the copy"},
+	"node/store.RemoveAsideCopy":  {1, "its callers are listed"},
+	"node/store.removeOwn":        {2, "likewise"},
 	"node/store.DeleteAside":      {1, "the store has said that it was removed, and has no writes"},
 	"node/store.dropFamily":       {1, "a replica's effect or an operator's command has asked for it"},
 	"node/store.RecreateRaft":     {1, "Raft's state has no users"},
@@ -32,7 +33,7 @@ var erasers = map[string]struct {
 	"node/store.EndRecovery":    {1, temporary},
 	"node/status.RunMeasuring":  {1, temporary},
 	"node/disk.changeFamily":    {1, temporary},
-	"node/offline.Run":          {1, temporary},
+	"node/offline.Run":          {2, "accept-loss removes a temporary copy, and forget asks store.IsSafeToForget"},
 	"node/wal.KeepSpare":        {1, "the spare is no part of the log"},
 	"node/wal.DropSpare":        {2, "the spare is no part of the log"},
 
@@ -62,6 +63,10 @@ func countErasures(body ast.Node) (places int) {
 			if slices.Contains([]string{"RemoveAll", "DropColumnFamily", "Erase"}, x.Sel.Name) && !isPackage(x.X, "attributes") {
 				places++
 			}
+		case *ast.Ident:
+			if x.Name == "removeOwn" || x.Name == "RemoveAsideCopy" {
+				places++
+			}
 		}
 		return true
 	})
@@ -85,8 +90,8 @@ func TestEveryErasureIsListed(t *testing.T) {
 		}
 
 		for _, d := range f.file.Decls {
-			if fn, ok := d.(*ast.FuncDecl); ok && countErasures(fn) > 0 {
-				found[dir+"."+fn.Name.Name] += countErasures(fn)
+			if fn, ok := d.(*ast.FuncDecl); ok && fn.Body != nil && countErasures(fn.Body) > 0 {
+				found[dir+"."+fn.Name.Name] += countErasures(fn.Body)
 			}
 		}
 	}

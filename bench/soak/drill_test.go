@@ -86,7 +86,7 @@ func TestOperatorFollowsLastingAdvice(t *testing.T) {
 			"tandem-node accept-loss --data DIR --shards 1,4;launch;"},
 		{machine{stopped: true}, "If that is lost, " + offline, ""},
 		{machine{}, online, ""},
-		{machine{}, "run `tandem-node export 'X' FILE`; then run `tandem-node forget 'X'`", "tandem-node forget X;"},
+		{machine{}, "run `tandem-node export 'X' FILE`; then run `tandem-node forget 'X'`", "tandem-node forget --force X;"},
 		{machine{}, "start db-1; if you cannot wait for that, run `tandem accept-loss --force --dry-run`", ""},
 		{machine{stopped: true, gone: true}, "a store of db-0 that cannot return: stop it, run `tandem-node export X FILE`; " + online,
 			"kill;tandem-node export X FILE;unmount;launch;tandem accept-loss --force --dry-run;tandem accept-loss --force;"},

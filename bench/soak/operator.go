@@ -55,7 +55,8 @@ func readStatus(d *drill, o api.Overview) (remedies []remedy) {
 		why := f.What + "\n\tto do: " + f.Action
 		// A copy with lost writes is not imported, because that would hide a loss which no dry run has announced.
 		if match := lostWrites.FindStringSubmatch(f.Action); match != nil {
-			remedies = append(remedies, remedy{why, beforeHarmless, []step{typed("tandem-node forget "+match[1], "", 0)}})
+			forget := typed("tandem-node forget --force "+match[1], "", 0)
+			remedies = append(remedies, remedy{why, beforeHarmless, []step{forget}})
 		}
 		if conditionsHold(d, o, f.Action) {
 			for _, steps := range readCommands(d, o, f) {

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/linxGnu/grocksdb"
 
@@ -88,7 +87,7 @@ func commit(db database, changes []change) error {
 // for a repair.
 func removeArchive(dir string) error {
 	archive := filepath.Join(dir, archiveName)
-	files, err := os.ReadDir(archive)
+	names, err := store.ListDir(archive)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -96,20 +95,20 @@ func removeArchive(dir string) error {
 		return err
 	}
 
-	// ReadDir sorts by name, so the oldest file is removed first and an interruption leaves no gap.
-	remaining := len(files)
-	for _, file := range files {
-		if !strings.HasSuffix(file.Name(), ".log") {
+	// The names are sorted, so the oldest file is removed first and an interruption leaves no gap.
+	for _, name := range names {
+		if !store.IsLog(name) {
 			continue
 		}
-		if err := os.Remove(filepath.Join(archive, file.Name())); err != nil {
+		if err := os.Remove(filepath.Join(archive, name)); err != nil {
 			return err
 		}
-		remaining--
-	}
-	if remaining > 0 {
-		return nil
 	}
 
-	return os.Remove(archive)
+	// The directory stays if it has other files.
+	if err := os.Remove(archive); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+
+	return nil
 }

@@ -3,9 +3,12 @@ package migrate
 import (
 	"bytes"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/linxGnu/grocksdb"
+
+	"tandem/node/store"
 )
 
 // Names of column families.
@@ -41,7 +44,7 @@ func openDatabase(dir string, mode openMode) (database, error) {
 	table.SetBlockSize(16 << 10)
 	table.SetFormatVersion(5)
 
-	options := grocksdb.NewDefaultOptions()
+	options := store.NewOptions()
 	options.SetBlockBasedTableFactory(table)
 	options.SetCompression(grocksdb.LZ4Compression)
 	options.SetMaxOpenFiles(maxOpenFiles)
@@ -55,9 +58,15 @@ func openDatabase(dir string, mode openMode) (database, error) {
 	// chosen here tolerates only an incomplete last record, which is what a killed process leaves.
 	options.SetWALRecoveryMode(grocksdb.TolerateCorruptedTailRecordsRecovery)
 
-	// Log as little as possible: RocksDB fails an assertion if a full disk truncates a line of its info log.
-	options.SetInfoLogLevel(grocksdb.FatalInfoLogLevel)
-	options.SetKeepLogFileNum(4)
+	// RocksDB does not see such a file, but in this format it could be a corrupt one of its own, with writes.
+	const recordHeader = 7        // bytes
+	entries, _ := os.ReadDir(dir) // the next call reports the error
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil && info.Size() > recordHeader && store.IsForeignLog(dir, entry.Name()) {
+			return database{}, fmt.Errorf("%w: %s in %s is a corrupt file of the WAL, or somebody else's; in that case, "+
+				"move it away", store.ErrDataDir, entry.Name(), dir)
+		}
+	}
 
 	names, err := grocksdb.ListColumnFamilies(options, dir)
 	if err != nil {

@@ -280,3 +280,23 @@ func TestAnotherProgramsDatabaseIsRejectedUnchanged(t *testing.T) {
 		t.Errorf("CheckFormat: got %v, want ErrDataDir", err)
 	}
 }
+
+func TestAMigrationDeletesNoStrayFile(t *testing.T) {
+	dir := savedNode(t, "db-0")
+	must(t, os.MkdirAll(filepath.Join(dir, archiveName), 0o700))
+	const doubtful = "20260102.log"
+	strays := []string{"LOGBOOK.txt", "2026.log", "archive/app.log", "archive/20260102.log"}
+	for _, name := range append(strays, doubtful) {
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte("somebody's notes"), 0o600))
+	}
+
+	if err := run(Options{Dir: dir}); err == nil || !strings.Contains(err.Error(), doubtful) {
+		t.Errorf("got %v, want a refusal that names %s", err, doubtful)
+	}
+	must(t, os.Remove(filepath.Join(dir, doubtful)))
+	must(t, run(Options{Dir: dir}))
+	for _, name := range strays {
+		_, err := os.Stat(filepath.Join(dir, name))
+		must(t, err)
+	}
+}

@@ -56,6 +56,7 @@ func (c Export) Run(out io.Writer) error {
 		return errors.New("expected the name of a file to create, found -")
 	}
 
+	note, noteErr := store.ExportNote(c.Dir) // before the copy is read, in case it changes meanwhile
 	source, err := openSource(c.Dir, filepath.Dir(c.File))
 	if err != nil {
 		return err
@@ -69,13 +70,34 @@ func (c Export) Run(out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	isWhole := !source.Salvaged
 	for _, s := range store.Shards(source.DB) {
-		if len(c.Shards) == 0 || slices.Contains(c.Shards, s) {
-			err = errors.Join(err, exportShard(source, s, file, out))
+		if len(c.Shards) > 0 && !slices.Contains(c.Shards, s) {
+			isWhole = false
+			continue
 		}
+		isIntact, shardErr := exportShard(source, s, file, out)
+		isWhole = isWhole && isIntact
+		err = errors.Join(err, shardErr)
+	}
+	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
+		return err
 	}
 
-	return errors.Join(err, file.Sync(), file.Close())
+	if names, _ := store.ListDir(c.Dir); !store.IsExtract(names) { // only a dropped copy can be forgotten
+		return nil
+	}
+	if !isWhole {
+		noteErr = errors.New("a part of the copy is unreadable, or was not selected")
+	}
+	if noteErr == nil {
+		noteErr = store.NoteExport(note, c.File)
+	}
+	if noteErr != nil {
+		fmt.Fprintln(out, "`tandem-node forget` will not count this export, and may need --force:", noteErr)
+	}
+
+	return nil
 }
 
 // openSource opens a dropped copy, or a whole store that is not in use, without changing it. A dropped copy may be
@@ -105,30 +127,32 @@ func openSource(dir, elsewhere string) (store.Stopped, error) {
 	return store.OpenStopped(dir, store.StoppedOptions{Copy: true, AsNode: true})
 }
 
-// exportShard appends the readable users of shard s to a file.
-func exportShard(source store.Stopped, s int, file *os.File, out io.Writer) error {
+// exportShard appends the readable users of shard s to a file, and reports whether all were readable.
+func exportShard(source store.Stopped, s int, file *os.File, out io.Writer) (isIntact bool, err error) {
 	db, release, err := openReadable(source, s)
 	if err != nil {
-		return fmt.Errorf("shard %d: %w", s, err)
+		return false, fmt.Errorf("shard %d: %w", s, err)
 	}
 	defer release()
 
-	left, _, _ := store.ReadLeftover(db, s, true) // the users are usable without the metadata
+	left, _, metaErr := store.ReadLeftover(db, s, true) // the users are usable without the metadata
+	isIntact = metaErr == nil && left.Unread == 0
 	users := map[string]shard.Record{}
 	for _, user := range left.Users {
 		users[user.ID] = user
 	}
 	if err := applySuffix(db, s, users, out); err != nil {
 		fmt.Fprintln(out, "any later writes that the node stored as a witness are unreadable:", err)
+		isIntact = false
 	}
 
 	if err := writeUsers(file, users); err != nil {
-		return err
+		return false, err
 	}
 	fmt.Fprintf(out, "wrote %d users of shard %d to %s; the copy's readable counts have %d\n", len(users), s, file.Name(),
 		left.Counted)
 
-	return nil
+	return isIntact, nil
 }
 
 // applySuffix applies a witness's writes to users, up to the first that is unreadable. It reports deletes, because an

@@ -35,7 +35,7 @@ func TestACopyThatIsSetAsideCanBeExportedAndForgotten(t *testing.T) {
 	}
 
 	for i, path := range []string{w.Config.Data, dir + "/..", dir + "/", dir} {
-		if err := (Forget{path}).Run(io.Discard); (err == nil) != (i == 2) {
+		if err := (Forget{Dir: path}).Run(io.Discard); (err == nil) != (i == 2) {
 			t.Errorf("forgetting %s: got the error %v", path, err)
 		}
 	}

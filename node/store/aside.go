@@ -90,14 +90,12 @@ func SetAside(dir string, now time.Time) (string, error) {
 
 // DeleteAside deletes a store that was set aside. It keeps any file that is not the store's own, and then fails.
 func DeleteAside(aside string) error {
-	names, err := ListDir(aside)
-	for _, name := range names {
-		if isStoreFile(name) {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(aside, name)))
-		}
+	isGone, err := removeOwn(aside)
+	if err == nil && !isGone {
+		return fmt.Errorf("%s has files that are not the store's", aside)
 	}
 
-	return errors.Join(err, os.Remove(aside))
+	return err
 }
 
 // moveInto moves the named files from one directory into another. If a name exists in both, it fails and moves nothing,

@@ -45,7 +45,7 @@ func linkFiles(from, to, suffix string, refused unlinkable) error {
 	errs := []error{err}
 	for _, entry := range entries {
 		name := entry.Name()
-		isOwn := databaseFile.MatchString(name) || name == extractNote
+		isOwn := (databaseFile.MatchString(name) && !IsForeignLog(from, name)) || name == extractNote
 		wanted := isOwn && entry.Type().IsRegular() && strings.HasSuffix(name, suffix)
 		if !wanted || refused[name] != nil {
 			continue

@@ -33,13 +33,16 @@ var (
 	ErrEmptiedStore = fmt.Errorf("%w and holds no replica", ErrRemovedStore)
 )
 
-// ListDir returns the names of a directory's entries.
+// ListDir returns the names of a directory's entries. It leaves out those for which IsForeignLog holds, so that a name
+// is enough to tell a store's files from others.
 func ListDir(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 
 	names := []string{}
 	for _, entry := range entries {
-		names = append(names, entry.Name())
+		if !IsForeignLog(dir, entry.Name()) {
+			names = append(names, entry.Name())
+		}
 	}
 
 	return names, err

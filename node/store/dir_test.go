@@ -53,7 +53,7 @@ func TestCurrentIsRepairedIfThereIsOneManifest(t *testing.T) {
 func TestStoresAreSetAside(t *testing.T) {
 	dir := t.TempDir()
 	for round := range maxAsideStores + 1 {
-		for _, name := range []string{"CURRENT", "000001.log", MarksName} {
+		for _, name := range []string{"CURRENT", "000001.sst", MarksName} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(fmt.Sprint(round)), 0o644); err != nil {
 				t.Fatal(err)
 			}
@@ -72,7 +72,7 @@ func TestStoresAreSetAside(t *testing.T) {
 		if err != nil || len(names) != round+1 || ContainsStore(names) {
 			t.Errorf("got entries %v, error %v; want only set-aside stores", names, err)
 		}
-		if text, err := os.ReadFile(filepath.Join(aside, "000001.log")); err != nil ||
+		if text, err := os.ReadFile(filepath.Join(aside, "000001.sst")); err != nil ||
 			string(text) != fmt.Sprint(round) {
 			t.Errorf("%s: got content %q, error %v; want this round's number", aside, text, err)
 		}
@@ -84,7 +84,7 @@ func TestRemainsOfAStoreAreNotOverwritten(t *testing.T) {
 	for _, name := range []string{"CURRENT", "MANIFEST-000004", "000012.sst", "000013.log", "IDENTITY",
 		"OPTIONS-000007"} {
 		c := Options{Data: t.TempDir(), Shards: 3, CacheMB: 1}
-		if err := os.WriteFile(filepath.Join(c.Data, name), []byte("x"), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(c.Data, name), []byte(logStart), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		names, err := ListDir(c.Data)

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -27,7 +28,7 @@ const droppedPrefix = "dropped-"
 var asideTags = [...]string{replica.Uncertain: "-", replica.Leftover: "-leftover-", replica.Proof: "-lost-writes-"}
 
 var (
-	droppedName = regexp.MustCompile(`^` + droppedPrefix + `\d.*-shard-(\d+)$`)
+	droppedName = regexp.MustCompile(`^` + droppedPrefix + `\d{8}T[\d.]+Z-.*shard-(\d+)$`)
 	droppedEnd  = regexp.MustCompile(`Z-(\d+)\.(\d+)-`)
 )
 
@@ -156,6 +157,11 @@ func OpenAsideCopy(dir, scratch string) (s Stopped, err error) {
 	if err == nil {
 		onlyOptions := newDB(Options{}, nil, nil, nil, nil) // there is no open store whose options the copy could use
 		s.DB, err = SalvageExtract(onlyOptions, s.Path)
+	}
+	if err == nil {
+		_, original, _ := readManifest(dir) // a failure makes them differ
+		_, opened, _ := readManifest(s.Path)
+		s.Salvaged = !bytes.Equal(original, opened)
 	}
 
 	return s, err

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -41,18 +42,25 @@ func PruneAsideCopies(copies []AsideCopy, p AsidePruning) (kept []AsideCopy, rem
 		}
 
 		// The clock is read for each copy, because an answer can expire while another copy is being removed.
-		stake := replica.DroppedStake(c.Kind, p.Answers[c.Path], p.Clock())
+		answer, now := p.Answers[c.Path], p.Clock()
+		stake := replica.DroppedStake(c.Kind, answer, now)
 		expired, cramped := stake, stake
 		expired.Expired = true
 		cramped.NoRoom = true
 		c.Needed = shard.FateOf(expired) != shard.Erase
 		c.Yields = shard.FateOf(cramped) == shard.Erase
 
+		var dispensableFor time.Duration
+		if !c.Needed {
+			dispensableFor = time.Duration(answer.Until - now)
+		}
+		noteDispensable(c.Path, dispensableFor)
+
 		stake.Expired = c.Left == 0
 		stake.NoRoom = p.Shortfall > 0
 		switch {
 		case shard.FateOf(stake) == shard.Erase:
-			if removeErr := os.RemoveAll(c.Path); removeErr != nil {
+			if _, removeErr := RemoveAsideCopy(c); removeErr != nil {
 				err = errors.Join(err, removeErr) // go on, because the next copy may free the space instead
 				continue
 			}
@@ -77,17 +85,34 @@ func PruneAsideCopies(copies []AsideCopy, p AsidePruning) (kept []AsideCopy, rem
 	return kept, removed, err
 }
 
-// RemoveAsideCopy deletes a result of SetCopyAside on an operator's word, whatever it is worth.
-func RemoveAsideCopy(path string) error {
+// FindAsideCopy returns the dropped copy at a path. Only the name counts, because the copy may be damaged.
+func FindAsideCopy(path string) (AsideCopy, error) {
 	path = filepath.Clean(path)
-
-	// Only the name counts, because the copy may be damaged or half deleted.
-	if matches, _ := filepath.Match(droppedPrefix+"*Z-*shard-*", filepath.Base(path)); !matches {
-		return fmt.Errorf("expected a directory named %s…-shard-N in a node's data directory, found %q", droppedPrefix, path)
-	}
-	if _, err := os.Stat(path); err != nil {
-		return err
+	info, err := os.Stat(path)
+	if err != nil {
+		return AsideCopy{}, err
 	}
 
-	return errors.Join(os.RemoveAll(path), durable.SyncDir(filepath.Dir(path)))
+	copies, err := AsideCopies(filepath.Dir(path))
+	i := slices.IndexFunc(copies, func(c AsideCopy) bool { return c.Path == path })
+	if i >= 0 && info.IsDir() {
+		return copies[i], nil
+	}
+
+	return AsideCopy{}, cmp.Or(err,
+		fmt.Errorf("expected a directory named %s…-shard-N in a node's data directory, found %q", droppedPrefix, path))
+}
+
+// RemoveAsideCopy deletes a dropped copy, whatever it is worth. If somebody has put other files there, such as its
+// export, the directory keeps them under another name, which is returned.
+func RemoveAsideCopy(c AsideCopy) (rest string, err error) {
+	dir, name := filepath.Split(c.Path)
+
+	isGone, err := removeOwn(c.Path)
+	if err == nil && !isGone {
+		rest = filepath.Join(dir, "files-from-"+name)
+		err = os.Rename(c.Path, rest)
+	}
+
+	return rest, err
 }

@@ -166,7 +166,8 @@ func RemoveExtracts(dir string) error {
 	names, err := ListDir(dir)
 	for _, name := range names {
 		if isTemporary(name, extractPrefix) {
-			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
+			_, removeErr := removeOwn(filepath.Join(dir, name))
+			err = errors.Join(err, removeErr)
 		}
 	}
 

@@ -96,7 +96,7 @@ func formatError(dir string, format int) error {
 // the database belongs to another program: it has data, but no identity and none of a node's column families. A node
 // writes its identity before any other data.
 func peekIdentity(dir string) (identity []byte, foreign bool, err error) {
-	options := grocksdb.NewDefaultOptions()
+	options := NewOptions()
 	defer options.Destroy()
 	options.SetParanoidChecks(false) // a missing table file must not hide the format
 	options.SetSkipStatsUpdateOnDBOpen(true)
@@ -133,7 +133,7 @@ func peekIdentity(dir string) (identity []byte, foreign bool, err error) {
 
 // HasReplica reports whether a data directory has a column family for shard s, without opening the database.
 func HasReplica(dir string, s int) (bool, error) {
-	options := grocksdb.NewDefaultOptions()
+	options := NewOptions()
 	defer options.Destroy()
 
 	families, err := grocksdb.ListColumnFamilies(options, dir)
@@ -144,7 +144,7 @@ func HasReplica(dir string, s int) (bool, error) {
 
 // HasStaged reports whether a data directory has a staged copy, without opening the database.
 func HasStaged(dir string) bool {
-	options := grocksdb.NewDefaultOptions()
+	options := NewOptions()
 	defer options.Destroy()
 
 	families, _ := grocksdb.ListColumnFamilies(options, dir) // Open reports the error

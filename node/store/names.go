@@ -1,26 +1,40 @@
 package store
 
 // A data directory may also be a mount point or an account's home. So whatever moves, links or deletes a store goes by
-// the names in this file, which must cover all that any release or its RocksDB creates there.
+// the names in this file, which must cover all that any release or its RocksDB creates there, and little else. RocksDB
+// is held to them too (ownfiles.cc).
 
 import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"tandem/node/wal"
 )
 
+// fileNumber matches a number as RocksDB writes it in a name.
+const fileNumber = `(\d{6}|[1-9]\d{6,})`
+
 var (
-	manifestFile = regexp.MustCompile(`^MANIFEST-\d+$`)
-	tableFile    = regexp.MustCompile(`^\d+\.sst$`)
+	manifestFile = regexp.MustCompile(`^MANIFEST-` + fileNumber + `$`)
+	tableFile    = regexp.MustCompile(`^` + fileNumber + `\.sst$`)
+	logFile      = regexp.MustCompile(`^` + fileNumber + `\.log$`) // see IsForeignLog
 
 	// databaseFile matches the names that show that a directory has a store. No new store is created beside one.
-	databaseFile = regexp.MustCompile(`^(CURRENT|IDENTITY|(MANIFEST|OPTIONS)-\d+|\d+\.(sst|log)|` + wal.DirName + `)$`)
+	databaseFile = regexp.MustCompile(`^(CURRENT|IDENTITY|(MANIFEST|OPTIONS)-` + fileNumber + `|` + fileNumber +
+		`\.(sst|log)|` + wal.DirName + `)$`)
 
-	// auxiliaryFile matches RocksDB's lock, its info logs and its temporary files.
-	auxiliaryFile = regexp.MustCompile(`^(LOCK|LOG|LOG\.old\.\d+|(OPTIONS-)?\d+\.dbtmp)$`)
+	// rocksFile also matches RocksDB's lock, its temporary files, and the info logs of earlier releases.
+	rocksFile = regexp.MustCompile(databaseFile.String() + `|^(LOCK|LOG|LOG\.old\.\d{16}|(OPTIONS-)?` + fileNumber +
+		`\.dbtmp)$`)
 
 	// leftoverFile matches the files in which "node accept-loss" saves the readable users of a shard.
 	leftoverFile = regexp.MustCompile(`^left-of-\d+\.json(\.new|\.[\dT.]+Z)?$`)
@@ -34,27 +48,109 @@ func ContainsStore(names []string) bool {
 	return slices.ContainsFunc(names, databaseFile.MatchString)
 }
 
-// isStoreFile reports whether an entry of a data directory is part of its store.
+// IsForeignLog reports whether an entry of dir is named like a file of RocksDB's WAL, but is none, as 20260105.log may
+// well be. RocksDB's files are empty, except in MigratableFormat and just after it.
+func IsForeignLog(dir, name string) bool {
+	if !logFile.MatchString(name) {
+		return false
+	}
+
+	path := filepath.Join(dir, name)
+	info, err := os.Lstat(path)
+	switch {
+	case err != nil:
+		return false
+	case !info.Mode().IsRegular():
+		return true
+	case info.Size() == 0: // RocksDB numbers its files in turn, and at each start the manifest follows the WAL
+		current, _ := os.ReadFile(filepath.Join(dir, "CURRENT"))
+		newest, _ := strconv.ParseUint(strings.Trim(string(current), "MANIFEST-\n"), 10, 64)
+		number, _ := strconv.ParseUint(strings.TrimSuffix(name, ".log"), 10, 64)
+		return number > newest
+	}
+
+	// The first record has a checksum (4 bytes), a length (2) and a type (1), and begins with a sequence number (8).
+	var head [15]byte
+	file, err := os.Open(path)
+	if err == nil {
+		defer file.Close()
+		_, err = file.Read(head[:])
+	}
+	if err != nil && err != io.EOF { // a failing disk must not hide writes
+		return errors.Is(err, fs.ErrPermission)
+	}
+	const whole, firstFragment = 1, 2
+	beginsRecord := head[6] == whole || head[6] == firstFragment
+
+	return !beginsRecord || head[13] != 0 || head[14] != 0
+}
+
+// IsLog reports whether a name from ListDir is that of a file of RocksDB's WAL.
+func IsLog(name string) bool { return logFile.MatchString(name) }
+
+// isStoreFile reports whether a name from ListDir is part of the directory's store.
 func isStoreFile(name string) bool {
-	name = strings.TrimSuffix(name, ".new") // see WriteFileAtomic
-	return databaseFile.MatchString(name) || auxiliaryFile.MatchString(name) || slices.Contains(noteNames[:], name)
+	replaced := strings.TrimSuffix(name, ".new") // see WriteFileAtomic
+	isReplaceable := replaced == "CURRENT" || manifestFile.MatchString(replaced) || slices.Contains(noteNames[:], replaced)
+
+	return isReplaceable || rocksFile.MatchString(name)
 }
 
 // movesWithStore reports whether an entry of dir is part of its store, or was made from it by an interrupted command.
 func movesWithStore(dir, name string) bool {
 	if name == "archive" { // MigratableFormat keeps old WAL files there, but people use the name too
 		archived, _ := ListDir(filepath.Join(dir, name))
-		return slices.ContainsFunc(archived, func(file string) bool {
-			return strings.HasSuffix(file, ".log") && databaseFile.MatchString(file)
-		})
+		return slices.ContainsFunc(archived, IsLog)
 	}
 
-	isCopy := isTemporary(name, extractPrefix) || isTemporary(name, linkedCopyPrefix) || isTemporary(name, SalvagePrefix)
-	return isStoreFile(name) || isCopy || leftoverFile.MatchString(name)
+	return isStoreFile(name) || isTemporaryCopy(name) || leftoverFile.MatchString(name)
+}
+
+func isTemporaryCopy(name string) bool {
+	return isTemporary(name, extractPrefix) || isTemporary(name, linkedCopyPrefix) || isTemporary(name, SalvagePrefix)
 }
 
 // isTemporary reports whether os.MkdirTemp could have made a name from prefix.
 func isTemporary(name, prefix string) bool {
 	number, found := strings.CutPrefix(name, prefix)
 	return found && number != "" && strings.Trim(number, "0123456789") == ""
+}
+
+// removeOwn deletes a directory with a store, or with a copy of one or of a shard. Other files stay, and the directory
+// with them. That is no error, because a name alone does not prove that the directory was ours.
+func removeOwn(dir string) (isGone bool, err error) {
+	if info, err := os.Lstat(dir); err != nil || !info.IsDir() {
+		return err != nil, ignoreMissing(err)
+	}
+
+	names, err := ListDir(dir)
+	for _, name := range names {
+		var removeErr error
+		switch path := filepath.Join(dir, name); {
+		case name == wal.DirName:
+			removeErr = wal.Remove(dir)
+		case isTemporaryCopy(name):
+			_, removeErr = removeOwn(path)
+		case isTemporary(name, checkPrefix):
+			removeErr = os.RemoveAll(path)
+		case isStoreFile(name), name == extractNote, exportNote.MatchString(name):
+			removeErr = os.Remove(path)
+		}
+		err = errors.Join(err, ignoreMissing(removeErr))
+	}
+
+	dirErr := ignoreMissing(os.Remove(dir))
+	if errors.Is(dirErr, unix.ENOTEMPTY) {
+		return false, err
+	}
+
+	return dirErr == nil, errors.Join(err, dirErr)
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+
+	return err
 }

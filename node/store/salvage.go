@@ -102,11 +102,14 @@ func listTables(dir string, options *grocksdb.Options,
 	return db.GetLiveFilesMetaData(), ids, nil
 }
 
+// checkPrefix starts the name of the scratch store that isReadable makes in a temporary copy.
+const checkPrefix = "check-"
+
 // isReadable reports whether RocksDB can read a table file of a directory. RocksDB's C interface cannot read a single
 // file, so isReadable runs a repair on a scratch store that has only this file. If the file is unreadable, the repair
 // moves it away, and dir loses it.
 func isReadable(dir, name string, options *grocksdb.Options) (bool, error) {
-	scratch, err := os.MkdirTemp(dir, "check-")
+	scratch, err := os.MkdirTemp(dir, checkPrefix)
 	if err != nil {
 		return false, err
 	}

@@ -139,7 +139,7 @@ func YieldWAL(dir string) (int64, error) {
 }
 
 // probeName is the file that ProbeDisk writes.
-const probeName = "probe"
+const probeName = "tandem-probe.tmp"
 
 // ProbeDisk tests whether dir is writable, by writing, syncing and removing a small file.
 func ProbeDisk(dir string) error {

@@ -33,6 +33,7 @@ type Stopped struct {
 
 	Marks      map[int]shard.Mark // the corruption marks, before ReconcileMarks
 	Unreadable map[int]string     // the result of UnreadableShards; do not scan these shards
+	Salvaged   bool               // OpenAsideCopy has left out unreadable files
 
 	isCopy bool // Path is temporary, and CloseStopped removes it
 }

@@ -159,12 +159,14 @@ func EndRecovery(dir string) error {
 	}
 
 	for _, file := range files {
-		name := file.Name()
-		barsStart := name == UnusableName || name == leftOutName
-		if barsStart || isTemporary(name, linkedCopyPrefix) {
-			if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
-				return err
-			}
+		switch name := file.Name(); {
+		case name == UnusableName, name == leftOutName:
+			err = os.Remove(filepath.Join(dir, name))
+		case isTemporary(name, linkedCopyPrefix):
+			_, err = removeOwn(filepath.Join(dir, name))
+		}
+		if err != nil {
+			return err
 		}
 	}
 	if err := durable.SyncDir(dir); err != nil {

@@ -19,16 +19,16 @@ func TestASwapIsFinishedFromAnyPoint(t *testing.T) {
 		swap  Swap
 		files map[string]string
 	}{
-		"not begun": {both, map[string]string{"1.sst": "new", "LOG": "new",
-			in + "/1.sst": "old", in + "/LOG": "old"}},
-		"half out": {both, map[string]string{out + "/1.sst": "new", "LOG": "new",
-			in + "/1.sst": "old", in + "/LOG": "old"}},
-		"all out": {both, map[string]string{out + "/1.sst": "new", out + "/LOG": "new",
-			in + "/1.sst": "old", in + "/LOG": "old"}},
-		"half in": {Swap{In: in}, map[string]string{out + "/1.sst": "new", out + "/LOG": "new",
-			"1.sst": "old", in + "/LOG": "old"}},
-		"unusable": {Swap{}, map[string]string{out + "/1.sst": "new", out + "/LOG": "new",
-			"1.sst": "old", "LOG": "old", UnusableName: ""}},
+		"not begun": {both, map[string]string{"000001.sst": "new", "LOG": "new",
+			in + "/000001.sst": "old", in + "/LOG": "old"}},
+		"half out": {both, map[string]string{out + "/000001.sst": "new", "LOG": "new",
+			in + "/000001.sst": "old", in + "/LOG": "old"}},
+		"all out": {both, map[string]string{out + "/000001.sst": "new", out + "/LOG": "new",
+			in + "/000001.sst": "old", in + "/LOG": "old"}},
+		"half in": {Swap{In: in}, map[string]string{out + "/000001.sst": "new", out + "/LOG": "new",
+			"000001.sst": "old", in + "/LOG": "old"}},
+		"unusable": {Swap{}, map[string]string{out + "/000001.sst": "new", out + "/LOG": "new",
+			"000001.sst": "old", "LOG": "old", UnusableName: ""}},
 	} {
 		dir, files := t.TempDir(), fstest.MapFS{}
 		for path, text := range c.files {
@@ -60,7 +60,7 @@ func TestASwapIsFinishedFromAnyPoint(t *testing.T) {
 			got[path] = string(text)
 			return err
 		})
-		want := map[string]string{"1.sst": "old", "LOG": "old", out + "/1.sst": "new", out + "/LOG": "new"}
+		want := map[string]string{"000001.sst": "old", "LOG": "old", out + "/000001.sst": "new", out + "/LOG": "new"}
 		if err != nil || !maps.Equal(got, want) {
 			t.Errorf("%s: got files %v, error %v; want %v", name, got, err, want)
 		}

@@ -110,3 +110,24 @@ func UsageOf(dir string) Usage {
 
 	return u
 }
+
+// Remove deletes the WAL of a data directory. Unexpected entries stay, and the WAL's directory with them.
+func Remove(dir string) error {
+	logDir := filepath.Join(dir, DirName)
+	_, unexpected, listErr := ListSegments(dir)
+	entries, err := os.ReadDir(logDir)
+	if listErr != nil || err != nil {
+		return errors.Join(listErr, err)
+	}
+
+	for _, entry := range entries {
+		if !slices.Contains(unexpected, entry.Name()) {
+			err = errors.Join(err, os.Remove(filepath.Join(logDir, entry.Name())))
+		}
+	}
+	if err != nil || len(unexpected) > 0 {
+		return err
+	}
+
+	return os.Remove(logDir)
+}

@@ -129,6 +129,9 @@ func Stop(dir string, grace time.Duration) error {
 
 	files, _ := filepath.Glob(filepath.Join(dir, "*.pid")) // the pattern is well-formed
 	for _, file := range files {
+		if _, err := os.Stat(strings.TrimSuffix(file, ".pid") + ".log"); err != nil { // Launch has not written it
+			continue
+		}
 		if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w: remove pid file: %w", errStop, err)
 		}
