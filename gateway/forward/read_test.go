@@ -16,7 +16,8 @@ func TestAggregatorsNeedNotKnowTheirNames(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { requests <- r }))
 	defer server.Close()
 
-	a := &Aggregator{address: server.Listener.Addr().String(), transport: NewTransport(certs.Source{})}
+	a := &Aggregator{address: server.Listener.Addr().String(), transport: NewTransport(certs.Source{}),
+		cluster: func() (cluster [16]byte) { return cluster }}
 	_, err := get(a, "/api/user/a", time.Minute)
 	if len(requests) == 0 {
 		t.Fatal(err)
