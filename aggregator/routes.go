@@ -37,6 +37,17 @@ func allRoutes(l loop, hosts []string) *http.ServeMux {
 	return mux
 }
 
+// closeAfterBody ends a connection after any request whose end a proxy could see elsewhere (RFC 9112, section 6.1).
+// Gateways send neither bodies nor HTTP/1.0.
+func closeAfterBody(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.TransferEncoding != nil || !r.ProtoAtLeast(1, 1) {
+			w.Header().Set("Connection", "close")
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
 // ask queries the loop, and sets the response headers from which a gateway learns this aggregator's partition, its
 // cluster, and whether the answer is stale. If the request is canceled before the loop replies, ask aborts the handler.
 func ask(l loop, w http.ResponseWriter, r *http.Request, id string) answer {

@@ -128,8 +128,8 @@ func restore(store snapshot.Store, saveEvery int, m metrics, log *slog.Logger) f
 
 // serve serves HTTP in the background, until the server is closed.
 func serve(listener net.Listener, routes http.Handler) *http.Server {
-	server := &http.Server{Handler: api.AllowHalfClose(routes), ReadHeaderTimeout: headerTimeout,
-		WriteTimeout: writeTimeout, IdleTimeout: idleTimeout}
+	server := &http.Server{Handler: api.AllowHalfClose(closeAfterBody(routes)),
+		ReadHeaderTimeout: headerTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout}
 	go func() { _ = server.Serve(listener) }() // Serve retries after a temporary error, such as too many open files
 
 	return server

@@ -1,6 +1,7 @@
 package aggregator
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -310,6 +311,20 @@ func TestForeignHostsReadNoUser(t *testing.T) {
 		response.Body.Close()
 		if response.StatusCode != want {
 			t.Errorf("%s: got %s, want %d", target, response.Status, want)
+		}
+	}
+}
+
+func TestAmbiguousFramingEndsTheConnection(t *testing.T) {
+	for _, head := range []string{"HTTP/1.1\r\nHost: x\r\nContent-Length: 5", "HTTP/1.0\r\nConnection: keep-alive"} {
+		text := "GET /readyz " + head + "\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"
+		request, err := http.ReadRequest(bufio.NewReader(strings.NewReader(text)))
+		must(t, err)
+
+		response := httptest.NewRecorder()
+		closeAfterBody(http.NotFoundHandler()).ServeHTTP(response, request)
+		if response.Header().Get("Connection") != "close" {
+			t.Errorf("the connection stays open after %q", text)
 		}
 	}
 }

@@ -73,7 +73,7 @@ func parseBuiltinResponse(b []byte) (status int, detail string, ok bool) {
 
 // problemConn rewrites net/http's own error responses as problem documents with a request id, like all other errors.
 type problemConn struct {
-	net.Conn
+	framedConn
 	metrics metrics.Metrics
 }
 
@@ -119,7 +119,7 @@ func (l problemListener) Accept() (net.Conn, error) {
 	if _, isHTTP2 := conn.(*tls.Conn); isHTTP2 { // net/http needs this exact type to serve HTTP/2
 		return conn, nil
 	}
-	return problemConn{conn, l.metrics}, nil
+	return problemConn{framedConn{conn, new(framing)}, l.metrics}, nil
 }
 
 // WithProblemResponses wraps a listener so that net/http's own error responses become problem documents.

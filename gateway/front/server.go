@@ -135,6 +135,8 @@ func Drain(draining chan<- struct{}, period time.Duration, first os.Signal, sign
 
 // NewHTTPServer returns a server with a timeout on everything that a client can make it wait for.
 func NewHTTPServer(handler http.Handler, log *slog.Logger) *http.Server {
+	handler = closeAfterAmbiguousBody(handler)
+
 	return &http.Server{
 		Handler:           Linger(api.AllowHalfClose(handler)),
 		ConnContext:       withConn,

@@ -178,7 +178,7 @@ func TestHTTPEdgeCases(t *testing.T) {
 		"a body of a delete": {"DELETE /api/user/nobody HTTP/1.1\r\n" + host +
 			fmt.Sprintf("Content-Length: %d\r\n\r\n", len(hidden)) + hidden, []int{404}},
 		"length and chunked": {post + "Content-Length: 4\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n" +
-			"GET /api/user/13AE742 HTTP/1.1\r\n" + host + end, []int{422, 200}},
+			hidden, []int{422}},
 		"equal lengths":        {post + "Content-Length: 2\r\nContent-Length: 2\r\n" + end + "{}", []int{422}},
 		"chunks that are none": {post + "Transfer-Encoding: chunked\r\n\r\nzz\r\n" + hidden, []int{400}},
 		"a chunk that is too long": {post + "Transfer-Encoding: chunked\r\n\r\n2\r\n{}garbage\r\n0\r\n\r\n" + hidden,
@@ -337,5 +337,42 @@ func serveVirtual(t *testing.T, handler http.Handler, m metrics.Metrics) (connec
 		ours, theirs := net.Pipe()
 		listener.conns <- theirs
 		return ours
+	}
+}
+
+func TestAmbiguousFramingEndsTheConnection(t *testing.T) {
+	t.Parallel()
+	address := newRig(t, ample, ample/2).serveAsMain(fake.MaxWait)
+	const (
+		post, oldPost = "POST /api/user HTTP/1.1\r\nHost: x\r\n", "POST /api/user HTTP/1.0\r\nConnection: keep-alive\r\n"
+		length        = "content-LENGTH: 2\r\n"
+		encoding      = "Transfer-encoding:chunked\r\n"
+		sized, chunks = "\r\n{}", "\r\n2\r\n{}\r\n0\r\n\r\n"
+		last          = "GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
+	)
+	padding := "X-Padding: " + strings.Repeat("x", 4030) + "\r\n" // puts the end of a read inside a later header
+
+	for text, want := range map[string]int{
+		post + length + encoding + chunks:                                           1,
+		post + encoding + length + chunks:                                           1,
+		post + padding + length + encoding + chunks:                                 1,
+		post + length + sized + post + length + encoding + chunks:                   2,
+		oldPost + encoding + chunks:                                                 1,
+		oldPost + length + encoding + sized:                                         1,
+		oldPost + length + sized:                                                    2,
+		post + encoding + chunks + post + length + sized + post + encoding + chunks: 4,
+	} {
+		conn, err := net.Dial("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = conn.SetDeadline(time.Now().Add(fake.MaxWait))
+		_, _ = io.WriteString(conn, text+last)
+		responses, _ := io.ReadAll(conn)
+		conn.Close()
+
+		if got := strings.Count(string(responses), "X-Request-Id"); got != want {
+			t.Errorf("%.200q: got %d responses, want %d", text, got, want)
+		}
 	}
 }
