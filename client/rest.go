@@ -64,14 +64,21 @@ func connectREST(life context.Context, urls string, o Options) (transport, error
 
 	var gateways []httpapi.Client
 	flags := httpapi.ReadPipes(httpapi.Flags{Token: o.Token, TokenFile: o.TokenFile, CA: o.CAFile})
-	scheme := ""
+	hasToken := o.Token != "" || o.TokenFile != "" || o.TokenSource != nil
+	scheme, isLocal := "", false // of the last URL that had a scheme
 	for gateway := range strings.SplitSeq(urls, ",") {
 		gateway = strings.TrimSpace(gateway)
 		if before, after, found := strings.Cut(gateway, "://"); found {
 			scheme, gateway = before, after
+			isLocal = httpapi.CheckCleartext(gateway) == nil
 		}
 		if scheme != "http" && scheme != "https" {
 			return nil, invalid("expected a URL that begins with http://, https:// or %s, found %.80q", directScheme, urls)
+		}
+
+		// http:// for this machine does not ask for the same on the way to another.
+		if err := httpapi.CheckCleartext(gateway); err != nil && hasToken && scheme == "http" && isLocal {
+			return nil, invalid("%v", err)
 		}
 
 		flags.Gateway = scheme + "://" + gateway

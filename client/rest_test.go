@@ -270,3 +270,12 @@ func TestARefusedScanIsNotRepeated(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalSchemeDoesNotExposeATokenElsewhere(t *testing.T) {
+	for urls, refused := range map[string]bool{"http://localhost:1,gw-1:1": true, "http://localhost:1,127.0.0.1:2": false,
+		"http://gw-0:1,gw-1:1": false, "https://localhost:1,gw-1:1": false, "http://localhost:1,http://gw-1:1": false} {
+		if _, err := connectREST(t.Context(), urls, Options{Token: "secret"}); (err != nil) != refused {
+			t.Errorf("%s: got %v", urls, err)
+		}
+	}
+}

@@ -46,7 +46,7 @@ var cliRows = map[string]row{
 		"shard", "shard/attributes", "wire", "wire/certs", "internal/host", "wire/textapi"}},
 	"client/clienttest": {perPackage: "the Go client", imports: []string{"client", "client/httpapi"}},
 	"client/example":    {perPackage: "the example application", imports: []string{"client"}},
-	"client/httpapi": {perPackage: "the Go client", imports: []string{"internal/textfile", "shard", "shard/feed",
+	"client/httpapi": {perPackage: "the Go client", imports: []string{"internal/host", "internal/textfile", "shard", "shard/feed",
 		"shard/index", "gateway/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "gateway/api", "client/httpapi", "cli/userfile/...", "cli/moment",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",

@@ -23,6 +23,10 @@ type dialect struct {
 
 // RoundTrip implements http.RoundTripper.
 func (d dialect) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Scheme != "https" && strings.HasPrefix(d.service.URL, "https:") {
+		return nil, errors.New("a link or redirect leads from https to http, which would expose the headers")
+	}
+
 	r = r.Clone(r.Context())
 	maps.Copy(r.Header, d.service.Header)
 	r.Host = cmp.Or(d.service.Header.Get("Host"), r.Host) // net/http ignores a Host entry in Header

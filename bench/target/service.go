@@ -58,6 +58,10 @@ func NewService(flag, url string, access AccessFlags, dialect DialectFlags) (Ser
 		return Service{}, fmt.Errorf("%w: %w", rig.ErrSettings, err)
 	}
 
+	if err := httpapi.CheckCleartext(url); err != nil && len(header) > 0 { // any header may be a credential
+		return Service{}, fmt.Errorf("%w: %s: %w", rig.ErrSettings, flag, err)
+	}
+
 	roots, err := readRoots(access.CA)
 	if err != nil {
 		return Service{}, fmt.Errorf("%w: --ca %s: expected PEM certificates: %w", rig.ErrSettings, access.CA, err)

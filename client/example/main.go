@@ -33,7 +33,8 @@ func main() {
 	if flag.NArg() > 0 {
 		log.Fatalf("unexpected argument %q; give the gateway's URL with --gateway", flag.Arg(0))
 	}
-	if !strings.Contains(*gateway, "://") && os.Getenv("TANDEM_CA") == "" { // a CA implies TLS
+	needsScheme := os.Getenv("TANDEM_CA")+os.Getenv("TANDEM_TOKEN")+os.Getenv("TANDEM_TOKEN_FILE") != ""
+	if !strings.Contains(*gateway, "://") && !needsScheme { // never guess that a token may travel in the clear
 		*gateway = "http://" + *gateway
 	}
 

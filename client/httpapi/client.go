@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -13,11 +14,12 @@ import (
 	"time"
 
 	"tandem/gateway/api"
+	"tandem/internal/host"
 )
 
 // Flags specify how to reach a gateway.
 type Flags struct {
-	Gateway   string `help:"URL of the gateway; without a scheme, it means http. For failover, list several whole URLs with commas." default:"http://127.0.0.1:8080"`
+	Gateway   string `help:"URL of the gateway. Without a scheme it means http, but a token for another machine needs one. For failover, list several whole URLs with commas." default:"http://127.0.0.1:8080"`
 	Token     string `help:"Bearer token, if the gateway requires one. Other local users can see command lines, so prefer the environment variable or --token-file."`
 	TokenFile string `name:"token-file" help:"File that contains the token. It is read again when it changes." placeholder:"FILE"`
 	CA        string `name:"ca" help:"PEM file with the CA certificates to trust for HTTPS. The default is the system's CAs." placeholder:"FILE"`
@@ -131,6 +133,18 @@ func WithScheme(address, caFile string) string {
 	return address
 }
 
+// CheckCleartext fails for an address to which WithScheme would send a token in the clear: one of another machine,
+// without a scheme. Whoever writes http:// has asked for that.
+func CheckCleartext(address string) error {
+	implied, err := url.Parse("http://" + address)
+	if err != nil || !bareAddress.MatchString(address) || host.IsLoopback(implied.Hostname()) {
+		return nil
+	}
+
+	return fmt.Errorf("a token for another machine needs a scheme: write https://%s, or http://%[1]s to send it "+
+		"unencrypted", address)
+}
+
 // nextURL matches a comma between two URLs. Any other comma is part of a URL.
 var nextURL = regexp.MustCompile(`(?i)\s*,\s*(https?://)`)
 
@@ -149,6 +163,7 @@ func newClient(flags Flags, timeout time.Duration, template *http.Transport, hoo
 	c := Client{ctx: context.Background(), stamp: new(atomic.Pointer[stamp]), slots: make(chan struct{}, retrySlots)}
 	c.stamp.Store(&stamp{})
 
+	hasToken := strings.TrimSpace(flags.Token) != "" || flags.TokenFile != "" || hooks.Token != nil
 	oneURLPerLine := nextURL.ReplaceAllString(flags.Gateway, "\n$1")
 	for address := range strings.SplitSeq(oneURLPerLine, "\n") {
 		base := WithScheme(address, flags.CA)
@@ -156,6 +171,9 @@ func newClient(flags Flags, timeout time.Duration, template *http.Transport, hoo
 		if err != nil || !isGatewayURL(target) {
 			return Client{}, flagErrorf("--gateway (or TANDEM_GATEWAY) %q: expected http://host:port or "+
 				"https://host:port, such as %s", address, localGateway)
+		}
+		if err := CheckCleartext(address); err != nil && hasToken {
+			return Client{}, flagErrorf("--gateway (or TANDEM_GATEWAY): %w", err)
 		}
 
 		t := &transport{flags: flags, hooks: hooks, gateway: target, template: template,

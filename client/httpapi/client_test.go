@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
@@ -11,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -278,5 +280,54 @@ func TestASilentHTTP2ConnectionIsNotUsedAgain(t *testing.T) {
 		return err == nil
 	}) {
 		t.Error(err)
+	}
+}
+
+func TestTokenForAnotherMachineNeedsAScheme(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, nil, 0o600); err != nil { // it may get a token later
+		t.Fatal(err)
+	}
+	source := Hooks{Token: func(context.Context) (string, error) { return "secret", nil }}
+
+	for gateway, refused := range map[string]bool{"gateway": true, "192.0.2.1:8080": true, "[2001:db8::1]:1/a": true,
+		"localhost.example": true, "gateway:8080,https://other": true, "http://gateway": false, "https://gateway": false,
+		"localhost:8080": false, "127.0.0.2": false, "[::1]:8080": false, "localhost,https://other": false} {
+		_, withToken := New(Flags{Gateway: gateway, Token: "secret"}, 0)
+		_, withFile := NewBulk(Flags{Gateway: gateway, TokenFile: file}, 0)
+		_, withSource := NewWithHooks(Flags{Gateway: gateway}, 0, source)
+		for _, err := range []error{withToken, withFile, withSource} {
+			if (err != nil) != refused || refused && !strings.Contains(err.Error(), "write https://") {
+				t.Errorf("%s: got %v", gateway, err)
+			}
+		}
+
+		if _, err := New(Flags{Gateway: gateway}, 0); err != nil {
+			t.Errorf("%s without a token: %v", gateway, err)
+		}
+	}
+}
+
+func TestErrorsNameTheProxy(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Host == "reached.invalid" {
+			http.Error(w, `{"detail":"wrong role"}`, http.StatusForbidden)
+			return
+		}
+		http.Error(w, "denied", http.StatusForbidden)
+	}))
+	defer proxy.Close()
+	template := newTemplate(fake.MaxWait)
+	template.Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: proxy.Listener.Addr().String()})
+
+	for gateway, want := range map[string]bool{"http://gateway.invalid": true, "https://gateway.invalid": true,
+		"http://reached.invalid": false} {
+		c, err := newClient(Flags{Gateway: gateway}, fake.MaxWait, template, Hooks{})
+		if err == nil {
+			_, err = open(t.Context(), c, request{method: http.MethodGet, path: "/status"})
+		}
+		if err == nil || strings.Contains(err.Error(), "no_proxy") != want {
+			t.Errorf("%s: got %v", gateway, err)
+		}
 	}
 }

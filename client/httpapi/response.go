@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -116,6 +117,17 @@ func refusal(response *http.Response) failure {
 		target.RawQuery = ""
 		f = failure{permanent: true, error: flagErrorf("no gateway at %s (--gateway): %s", target.Redacted(), text)}
 		f.noRoute = true
+	}
+
+	return f
+}
+
+// nameProxy adds the environment's proxy to a failure that it may have caused. Few people remember that they have one.
+func nameProxy(c Client, r *http.Request, f failure) failure {
+	proxy, _ := c.transport.template.Proxy(r) // nil after an error, which f then is
+	if proxy != nil && !f.byGateway && c.transport.hooks.Transport == nil {
+		f.error = fmt.Errorf("through the proxy %s (add %s to no_proxy to bypass it): %w", proxy.Host,
+			r.URL.Hostname(), f.error)
 	}
 
 	return f

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
 from urllib.parse import urlencode
-from urllib.request import Request, urlopen
+from urllib.request import ProxyHandler, Request, build_opener
 
 GATEWAYS = (os.environ.get("TANDEM_GATEWAY") or "http://127.0.0.1:8080").replace(",", " ").split()
 RETRY_FOR = 15  # seconds
@@ -54,7 +54,7 @@ def read(db: sqlite3.Connection, gateway: str, follow: bool) -> bool:
     if token := api_token():
         request.add_unredirected_header("Authorization", "Bearer " + token)  # a redirect may lead to another server
     try:
-        with urlopen(request, timeout=5) as response:
+        with build_opener(ProxyHandler({})).open(request, timeout=5) as response:  # a proxy would see the token
             for line in map(json.loads, response):
                 apply(db, line)
                 if line.get("caught_up") and not follow:

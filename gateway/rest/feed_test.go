@@ -346,6 +346,7 @@ func TestTheMirrorExampleRuns(t *testing.T) {
 		t.Helper()
 		run := exec.Command("python3", mirror)
 		run.Dir, run.Env = dir, append(os.Environ(), "TANDEM_GATEWAY="+r.URL)
+		run.Env = append(run.Env, "http_proxy=http://127.0.0.1:1", "no_proxy=") // a proxy would see the token
 		if out, err := run.CombinedOutput(); err != nil || !strings.HasSuffix(string(out), want) {
 			t.Fatalf("got %s, %v; want %s", out, err, want)
 		}
