@@ -346,6 +346,19 @@ class Flows(unittest.TestCase):
             results = [owner(session), service.log_in(email, OLD), social.sign_in("google", id)]
             self.assertEqual([bool(result) for result in results], [blocked not in blocks] * 3, blocked)
 
+    def test_blocked_reset(self) -> None:
+        for blocked in (True, "2999-01-01T00:00:00.000Z"):
+            id, email = new_account()
+            earlier = reset_token(email)
+            overwrite(id, login_blocked=blocked)
+            self.assertFalse(service.finish_reset(earlier, NEW))
+            self.assertIsNone(service.begin_reset(email))
+
+            overwrite(id, login_blocked=None)
+            self.assertFalse(service.finish_reset(earlier, NEW))
+            self.assertIsNone(service.log_in(email, NEW))
+            self.assertTrue(service.finish_reset(reset_token(email), NEW))
+
     def test_undo(self) -> None:
         id, email = new_account()
         session, token = must(service.log_in(email, OLD)), reset_token(email)

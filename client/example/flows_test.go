@@ -36,6 +36,7 @@ func TestFlows(t *testing.T) {
 	t.Run("limits", testLimits)
 	t.Run("tokens end with the credentials", testChangedCredentials)
 	t.Run("a stranger asks for resets", testFurtherResets)
+	t.Run("a blocked account asks for a reset", testBlockedReset)
 	t.Run("a lost response", testLostResponse)
 	t.Run("a reset overtakes a login", testOvertakenLogin)
 	t.Run("races and a kill", testRaces)
@@ -141,6 +142,26 @@ func connect(t *testing.T, send transport) service {
 	t.Cleanup(func() { _ = c.Close() })
 
 	return service{users: c.WithPrivate()}
+}
+
+func testBlockedReset(t *testing.T) {
+	f, ctx := newFixture(t), t.Context()
+	earlier := f.resetToken()
+	finish := func() error { return f.finishReset(ctx, earlier, "the intruder's password") }
+
+	f.must(func() error { return f.patch(map[string]any{"login_blocked": true}) })
+	f.expect("using a token", errToken, finish)
+	f.expect("asking for a token", errBlocked, func() error {
+		_, _, err := f.beginReset(ctx, f.email)
+		return err
+	})
+
+	f.must(func() error { return f.patch(map[string]any{"login_blocked": nil}) })
+	f.expect("using the token after the block", errToken, finish)
+	if _, private := f.stored(); private.password != oldHash {
+		t.Error("the password has changed")
+	}
+	f.resetToken() // the owner need not wait
 }
 
 func testLimits(t *testing.T) {

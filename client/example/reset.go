@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -16,10 +17,14 @@ const (
 	resetPause = 5 * time.Minute // between two tokens, so an account has at most 12
 )
 
-var errTooSoon = errors.New("the account has just got a reset token")
+var (
+	errTooSoon = errors.New("the account has just got a reset token")
+	errBlocked = errors.New("the account is blocked")
+)
 
 // beginReset returns a token, and the stored address. Mail it there, not to the address that was typed. An unknown
-// email gives client.ErrNotFound, and a request within resetPause errTooSoon. A public form must reveal neither.
+// email gives client.ErrNotFound, a blocked account errBlocked, and a request within resetPause errTooSoon. A public
+// form must reveal none of these.
 func (s service) beginReset(ctx context.Context, email string) (token, address string, err error) {
 	user, err := s.users.GetByEmail(ctx, strings.TrimSpace(email))
 	if err != nil {
@@ -29,6 +34,9 @@ func (s service) beginReset(ctx context.Context, email string) (token, address s
 	token = newToken(user.ID)
 	err = s.change(ctx, user.ID, func(a account, private secrets) (client.Patch, error) {
 		address = a.Email
+		if private.blocked {
+			return client.Patch{}, errBlocked
+		}
 		if s.find(private.reset, token) >= 0 { // our own write
 			return client.Patch{}, nil
 		}
@@ -59,12 +67,17 @@ func (s service) finishReset(ctx context.Context, token, password string) error 
 	}
 
 	hash := "" // made only once, and only for a valid token
-	return s.change(ctx, ownerOf(token), func(_ account, private secrets) (client.Patch, error) {
+	var refusal error
+	err := s.change(ctx, ownerOf(token), func(_ account, private secrets) (client.Patch, error) {
+		refusal = nil
 		switch {
 		case hash != "" && private.password == hash: // our own write
 			return client.Patch{}, nil
 		case s.find(private.reset, token) < 0:
 			return client.Patch{}, errToken
+		case private.blocked: // the tokens end, or one could be tried until it works
+			refusal = errToken
+			return client.Patch{AttributeMap: map[string]any{"reset": nil}}, nil
 		case hash == "":
 			var err error
 			hash, err = hashPassword(ctx, password)
@@ -76,4 +89,6 @@ func (s service) finishReset(ctx context.Context, token, password string) error 
 		return client.Patch{AttributeMap: map[string]any{
 			"password": hash, "reset": nil, "sessions": nil, "failures": failureCount(0)}}, nil
 	})
+
+	return cmp.Or(err, refusal)
 }

@@ -124,7 +124,8 @@ class Accounts:
     def begin_reset(self, email: str) -> tuple[str, str] | None:
         """Returns the stored address, and a token to mail there, not to the address that was typed.
 
-        Returns None for an unknown email, and if the account has just got a token. A public form must reveal neither.
+        Returns None for an unknown email, a blocked account, and one that has just got a token. A public form must
+        reveal none of these.
         """
         if not (found := self.find(email)):
             return None
@@ -134,10 +135,10 @@ class Accounts:
             earlier = valid_entries(user, "reset")  # they stay, or a stranger could cancel each by asking for another
             entry = self.entry(user, token, RESET_SECONDS)
             is_too_soon = any(abs(int(entry[1]) - int(other[1])) < RESET_PAUSE for other in earlier)
-            return None if is_too_soon else {"attributes": {"reset": earlier + [entry]}}
+            return None if is_too_soon or is_blocked(user) else {"attributes": {"reset": earlier + [entry]}}
 
         user = self.update(found, decide)
-        return (user["email"], token) if user and self.holds(user, "reset", token) else None
+        return (user["email"], token) if user and self.holds(user, "reset", token) and not is_blocked(user) else None
 
     def finish_reset(self, token: str, password: str) -> bool:
         """In one write, sets the password, uses the token up, and ends every other way into the account."""
@@ -145,7 +146,13 @@ class Accounts:
             return False
         hashed = hash_new_password(password)
         fresh = {"password": hashed, "reset": None, "sessions": None, "logins": None, "failures": no_failures()}
-        user = self.update(found, lambda user: {"attributes": fresh} if self.holds(user, "reset", token) else None)
+
+        def decide(user: Json) -> Json | None:
+            if not self.holds(user, "reset", token):
+                return None
+            return {"attributes": {"reset": None} if is_blocked(user) else fresh}  # or it could be tried until it works
+
+        user = self.update(found, decide)
         return user is not None and user["attributes"].get("password") == hashed
 
     # The flows above, and your own, are built from these steps. Their users include the secrets.
@@ -351,7 +358,7 @@ def run(arguments: list[str]) -> str:
         case ["log-out", token]:
             return "logged out" if accounts().log_out(token) else sys.exit("the session is not valid")
         case ["begin-reset", email]:
-            return (accounts().begin_reset(email) or sys.exit("no such account, or it has just got a token"))[1]
+            return (accounts().begin_reset(email) or sys.exit("no such account, a blocked one, or too soon"))[1]
         case ["finish-reset", token]:
             if not accounts().finish_reset(token, read_password()):
                 sys.exit("the reset token is not valid")

@@ -73,6 +73,7 @@ def main() -> None:
     if not GATEWAYS or not all(url.lower().startswith(("http://", "https://")) for url in GATEWAYS):
         sys.exit("each gateway's URL must begin with http:// or https://")
     follow = "--follow" in sys.argv
+    os.umask(0o077)  # the file has personal data; SQLite gives its journal the same mode
     db = sqlite3.connect("users.db")
     db.executescript(SCHEMA)
 

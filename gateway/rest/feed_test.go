@@ -354,6 +354,9 @@ func TestTheMirrorExampleRuns(t *testing.T) {
 
 	r.store.Fill(250)
 	expect("250 users\n")
+	if info, err := os.Stat(filepath.Join(dir, "users.db")); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("got %v and the error %v, want a file that only its owner can read", info, err)
+	}
 	r.Must(204, "DELETE", "/api/user/u1", "")
 	expect("249 users\n")
 	r.Must(204, "DELETE", "/api/user/u2", "")
