@@ -29,17 +29,11 @@ type changesFlags struct {
 	Output      string        `help:"Output format: always json." default:"json" enum:"json" short:"o" env:"-"`
 }
 
-// mark is a point in the output from which the feed can resume.
-type mark struct {
-	token  string
-	offset int64 // the bytes printed before it
-}
-
 // Help returns the details that kong prints for the command.
 func (changesFlags) Help() string {
 	return "Prints the change feed, one JSON object per line, until it has caught up. It reconnects by itself, and " +
 		"prints no line twice. At the end it writes a resume token for --since to standard error. " +
-		"A signal or a closed pipe interrupts it. " +
+		"A signal or a closed pipe interrupts it; after the latter, there is no token. " +
 		"Exit code: 0 caught up, or interrupted while following; 1 invalid request, a rejected API token, or the " +
 		"output failed; 2 a gap, or interrupted before catching up; 3 the gateway or a shard cannot be reached."
 }
@@ -62,9 +56,15 @@ func (flags changesFlags) Run(std command.Streams) error {
 	ctx, cancel := command.UntilStopped(&std.Out.To, &std.Log)
 	defer cancel()
 
-	marks, printed, err := printFeed(ctx, gateway, flags, std)
-	if token := lastToken(marks, printed-command.LostBytes(std.Out.To)); token != "" {
-		fmt.Fprintf(std.Log, "%s: continue with --since %s\n", proc.Program(), shell.Word(token))
+	token, err := printFeed(ctx, gateway, flags, std)
+	switch {
+	case token == "":
+	case command.ReaderLeaves(std.Out.To): // it may have read lines without handling them
+		fmt.Fprintf(std.Log, "%s: there is no resume token, because the output was closed; a program can take one from "+
+			"--checkpoints\n", proc.Program())
+	default:
+		fmt.Fprintf(std.Log, "%s: after the lines that were printed, continue with --since %s\n", proc.Program(),
+			shell.Word(token))
 	}
 
 	_, hasCode := errors.AsType[command.ExitError](err)
@@ -90,10 +90,9 @@ func gapAdvice(gap error) error {
 	return errors.New(strings.ReplaceAll(gap.Error(), "on_gap=copy", "--on-gap copy"))
 }
 
-// printFeed prints the feed. It returns the latest marks, as far back as a pipe may hold unread lines, and the number
-// of bytes printed.
-func printFeed(ctx context.Context, gateway httpapi.Client, flags changesFlags, std command.Streams) (marks []mark,
-	printed int64, err error) {
+// printFeed prints the feed. It returns the token of the last batch that it has printed whole.
+func printFeed(ctx context.Context, gateway httpapi.Client, flags changesFlags, std command.Streams) (token string,
+	err error) {
 	query := httpapi.FeedQuery{Since: flags.Since, Follow: flags.Follow, Partition: flags.Partition, OnGap: flags.OnGap,
 		Patience: flags.RetryFor}
 	responded := false
@@ -101,13 +100,13 @@ func printFeed(ctx context.Context, gateway httpapi.Client, flags changesFlags, 
 
 	for batch, err := range httpapi.Follow(ctx, []httpapi.Client{gateway}, query) {
 		if err != nil {
-			return marks, printed, err
+			return token, err
 		}
 
 		// If the gateway has never responded, that is more likely a wrong address than an outage, so do not retry.
 		responded = responded || batch.Broken == nil || httpapi.StatusOf(batch.Broken) != 0
 		if !responded {
-			return nil, 0, batch.Broken
+			return "", batch.Broken
 		}
 		if batch.Notice != "" {
 			fmt.Fprintf(std.Log, "%s: %s\n", proc.Program(), printable(batch.Notice))
@@ -123,45 +122,20 @@ func printFeed(ctx context.Context, gateway httpapi.Client, flags changesFlags, 
 		for _, line := range batch.Lines {
 			text = append(text, line.Raw...)
 		}
-		end := mark{batch.Checkpoint.Token, printed + int64(len(text))}
 		if flags.Checkpoints {
 			text = append(text, batch.Checkpoint.Raw...)
 		}
 		if len(text) > 0 {
-			n, err := std.Out.Record(std.Out.To.Write(text))
-			printed += int64(n)
+			_, err := std.Out.Record(std.Out.To.Write(text))
 			if err != nil && ctx.Err() == nil {
 				err = command.Exit(command.Failed, err)
 			}
 			if err != nil {
-				return marks, printed, err
+				return token, err
 			}
 		}
-		marks = addMark(marks, end)
+		token = batch.Checkpoint.Token
 	}
 
-	return marks, printed, nil
-}
-
-// addMark appends a mark, and drops those that lastToken can no longer choose.
-func addMark(marks []mark, latest mark) []mark {
-	if n := len(marks); n > 0 && marks[n-1].offset == latest.offset {
-		marks = marks[:n-1]
-	}
-	for len(marks) > 1 && marks[1].offset <= latest.offset-command.MaxPipeBytes {
-		marks = marks[1:]
-	}
-
-	return append(marks, latest)
-}
-
-// lastToken returns the token of the last mark within the first delivered bytes of the output, or "" if there is none.
-func lastToken(marks []mark, delivered int64) (token string) {
-	for _, m := range marks {
-		if m.offset <= delivered {
-			token = m.token
-		}
-	}
-
-	return token
+	return token, nil
 }

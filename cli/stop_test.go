@@ -18,7 +18,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/cli/internal/command"
 	"tandem/gateway/api"
 )
 
@@ -132,11 +131,16 @@ func TestChangesEndsWithItsReader(t *testing.T) {
 	t.Parallel()
 	// With one batch the command is idle when the reader leaves. With more, the pipe has lines that nobody has read.
 	for _, batches := range []int{1, 5, 2000} {
-		p := startPipedChanges(t, batches, "")
-		p.expectLine(t, 1)
-		p.pipe.Close()
-		if got := p.token(t); got != 1 {
-			t.Errorf("%d batches: got the token %d, want that of the last line read", batches, got)
+		for _, isInterrupted := range []bool{false, true} {
+			p := startPipedChanges(t, batches, "")
+			p.expectLine(t, 1)
+			if isInterrupted { // as by Ctrl-C
+				_ = p.Process.Signal(syscall.SIGINT)
+			}
+			p.pipe.Close()
+			if err := p.Wait(); err != nil || strings.Contains(p.log.String(), "--since") {
+				t.Errorf("%d batches: got %v and %q, want exit code 0 and no token", batches, err, p.log)
+			}
 		}
 	}
 }
@@ -158,19 +162,6 @@ func TestChangesStopsWhileItsPipeIsFull(t *testing.T) {
 	}
 	if rest, _ := io.ReadAll(p.pipe); len(rest) > 0 {
 		t.Errorf("got %.40q after the token's line, want nothing", rest)
-	}
-}
-
-func TestMarksReachBackAsFarAsAPipeHolds(t *testing.T) {
-	t.Parallel()
-	var marks []mark
-	for n := range 1000 {
-		for range 3 { // heartbeats
-			marks = addMark(marks, mark{strconv.Itoa(n), int64(n) * command.MaxPipeBytes / 8})
-		}
-	}
-	if got := lastToken(marks, 991*command.MaxPipeBytes/8); got != "991" || len(marks) != 9 {
-		t.Errorf("got the token %q among %d marks, want 991 among 9", got, len(marks))
 	}
 }
 

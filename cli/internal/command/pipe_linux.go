@@ -20,9 +20,3 @@ func writeLimit(p pipe) int {
 
 	return limit
 }
-
-// unreadBytes returns how much is still in a pipe.
-func unreadBytes(p pipe) int64 {
-	unread, _ := unix.IoctlGetInt(int(p.file.Fd()), unix.TIOCINQ) // 0 if the system does not say
-	return int64(unread)
-}

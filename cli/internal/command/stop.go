@@ -25,11 +25,11 @@ const (
 	// writeGrace is how long a stopping command waits for a full pipe to accept more.
 	writeGrace = time.Second
 
+	// leaveGrace is how long a pipe's reader gets to end, because Ctrl-C reaches it at the same time as its writer.
+	leaveGrace = 250 * time.Millisecond
+
 	readerPollInterval = 100 * time.Millisecond
 )
-
-// MaxPipeBytes is the most that a pipe holds, unless the system's limit has been raised.
-const MaxPipeBytes = 1 << 20
 
 // ErrInterrupted ends a command after a signal.
 var ErrInterrupted = errors.New("interrupted by a signal")
@@ -169,14 +169,16 @@ func watchReader(p pipe) {
 	}
 }
 
-// LostBytes returns how much of an output nobody will read, because it was still in a pipe when the reader left.
-func LostBytes(out io.Writer) int64 {
+// ReaderLeaves reports whether an output is a pipe whose reader has gone, or goes within leaveGrace.
+func ReaderLeaves(out io.Writer) bool {
 	p, isPipe := out.(pipe)
-	if !isPipe || !isReaderGone(p) {
-		return 0
+	for end := time.Now().Add(leaveGrace); isPipe && time.Now().Before(end); time.Sleep(leaveGrace / 10) {
+		if isReaderGone(p) {
+			return true
+		}
 	}
 
-	return unreadBytes(p)
+	return false
 }
 
 // isReaderGone asks for POLLOUT only because macOS reports nothing about a file for which no event was requested.
