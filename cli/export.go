@@ -31,7 +31,7 @@ type exportFlags struct {
 	Raw        bool   `help:"Write CSV and TSV without the apostrophes that keep a spreadsheet from running values as formulas."`
 	Attributes bool   `help:"Add a column with the attributes as JSON to CSV, TSV and xlsx. JSON always has them."`
 	Meta       bool   `help:"Add the times when each user was created and updated, which import --keep-created reads."`
-	Private    bool   `help:"Include the private attributes. The token needs the permission private." env:"-"`
+	Private    bool   `help:"Include the private attributes, and their keys, so that an import keeps them private. The token needs the permission private." env:"-"`
 	Editable   bool   `help:"Write a table with attributes and checksums, from which import applies only what was edited." env:"-"`
 	After      string `help:"Checkpoint to resume at, as printed by an interrupted export." placeholder:"CHECKPOINT"`
 	searchFlags
@@ -113,9 +113,6 @@ func (flags exportFlags) Run(std command.Streams) error {
 	if flags.Format == "" && form.Format == userfile.NDJSON && jsonName.MatchString(flags.File) {
 		fmt.Fprintf(std.Log, "note: %s gets one JSON object per line; for a single array, use --format json\n", flags.File)
 	}
-	if flags.Private {
-		warnUnmarked(gateway, std.Log)
-	}
 
 	start := time.Now()
 	at, summary, err := exportUsers(showingWarnings(gateway, std.Log), filter, form, at, out, std.Log)
@@ -177,6 +174,7 @@ func exportForm(flags exportFlags) userfile.Form {
 	form.Attributes = flags.Attributes || flags.Private || flags.Editable
 	form.Meta = flags.Meta
 	form.Editable = flags.Editable
+	form.Private = flags.Private
 
 	return form
 }
@@ -191,7 +189,7 @@ func sumSettings(flags exportFlags, filter url.Values) uint32 {
 		settings += fmt.Sprint(" ", flags.Attributes, flags.Meta)
 	}
 	if flags.Private {
-		settings += " private"
+		settings += " private keys" // earlier releases did not list them, so their files must not be continued
 	}
 	if flags.Editable {
 		settings += " editable"
@@ -260,6 +258,17 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 			return at, summary, err
 		}
 		limit = nextLimit
+
+		if form.Private { // asked after each page, because an attribute may become private during the export
+			err := bulk.KeepTrying(ctx, func() error {
+				keys, err := httpapi.PrivateKeys(gateway)
+				userfile.AddPrivateKeys(page.Users, keys)
+				return err
+			})
+			if err != nil {
+				return at, summary, err
+			}
+		}
 
 		if form.Format == userfile.XLSX && page.Total > userfile.MaxWorkbookUsers {
 			return at, summary, fmt.Errorf("a workbook holds at most %d users, found %d; export as CSV or NDJSON",

@@ -19,6 +19,7 @@ type importFlags struct {
 	Array       string   `help:"Path of the users in a JSON document, such as data.people. The default is detected." placeholder:"PATH" env:"-"`
 	Model       string   `help:"Model of the accounts in a dump of Django, such as shop.user. Needed if several look like accounts." placeholder:"NAME" env:"-"`
 	Omit        []string `help:"Column, top-level JSON field or attribute to leave out. Repeatable." placeholder:"NAME"`
+	Public      []string `help:"Attribute to import as public, although it looks like a secret or was private. Repeatable." placeholder:"KEY" env:"-"`
 	Attributes  bool     `help:"Keep all other columns or JSON fields as attributes. One named attributes is always read."`
 	Type        []string `help:"Type of a column or top-level JSON field that becomes an attribute: number, boolean, time or json, as in logins=number. Repeatable." placeholder:"COLUMN=TYPE" env:"-"`
 	Null        []string `help:"Text that stands for no value, such as NULL. Repeatable." placeholder:"TEXT" sep:"none" env:"-"`
@@ -42,7 +43,8 @@ type importFlags struct {
 func (importFlags) Help() string {
 	return "Creates users through a gateway. The file is JSON, CSV, TSV or xlsx, optionally compressed with gzip, and " +
 		"has the fields name, email, group and optionally id and attributes. A line is rejected in every mode if " +
-		"another user has its value of a unique field. " +
+		"another user has its value of a unique field. Attributes that hold secrets become private, or the import " +
+		"stops. " +
 		"Exit code: 0 all lines imported, 1 some lines rejected, 2 incomplete (the output shows how to resume)."
 }
 
@@ -52,7 +54,7 @@ func (flags importFlags) Run(std command.Streams) error {
 		Sheet: flags.Sheet, Map: flags.Map, Group: (*int64)(flags.Group), Attributes: flags.Attributes,
 		KeepCreated: flags.KeepCreated, From: flags.From, Columns: flags.Columns, Array: flags.Array, Model: flags.Model,
 		Omit: flags.Omit, TimeZone: flags.TimeZone, DateOrder: flags.DateOrder, Types: flags.Type, Nulls: flags.Null,
-		Match: flags.Match}
+		Match: flags.Match, Public: flags.Public}
 
 	return importer.Run(std, importer.Flags{Flags: flags.Flags, Options: options, SummaryFlags: flags.SummaryFlags,
 		File: flags.File, DryRun: flags.DryRun, OnConflict: importer.ConflictMode(flags.OnConflict),

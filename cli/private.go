@@ -125,19 +125,6 @@ func noteUnused(gateway httpapi.Client, log io.Writer, path ...string) {
 	}
 }
 
-// warnUnmarked says what another cluster must mark before it imports an export with private attributes.
-func warnUnmarked(gateway httpapi.Client, log io.Writer) {
-	const warning = "warning: an export does not record which attributes are private; before you import it into " +
-		"another cluster, run `tandem private add KEY` there for each of them"
-
-	switch keys, err := httpapi.PrivateKeys(gateway); {
-	case err != nil:
-		fmt.Fprintln(log, warning+"; cannot list them:", printable(err.Error()))
-	case len(keys) > 0:
-		fmt.Fprintln(log, warning+":", printable(strings.Join(keys, ", ")))
-	}
-}
-
 // notePrivate says which private attributes a command has left out, and returns their keys.
 func notePrivate(gateway httpapi.Client, log io.Writer) []string {
 	keys, err := httpapi.PrivateKeys(gateway)

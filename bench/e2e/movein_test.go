@@ -65,7 +65,7 @@ func TestMoveIn(t *testing.T) {
 
 		load(0, "id,name,password\n7,Al,HUSH", "--from=django --group=1"+merge, "0 rejected")
 		load(0, "id,name,password\n7,Al,!unusable", "--from=django --group=1 --on-conflict="+mode, "1 changed")
-		expect(`{"id":"7","name":"Al","email":"","group":1}`)
+		expect(`{"id":"7","name":"Al","email":"","group":1,"meta"`)
 	}
 
 	const last = "--from=firebase --group=2 --on-conflict=replace"
@@ -78,7 +78,7 @@ func TestMoveIn(t *testing.T) {
 	expect(`"a@x","group":1,"attributes":{"password":`)
 	load(0, bare+other, last+" --dry-run", "attributes.password")
 	load(0, bare+other, last, "2 changed")
-	expect(`"a@x","group":1}`, `"b@x","group":2,"attributes":{"password":`)
+	expect(`"a@x","group":1,"meta"`, `"b@x","group":2,"attributes":{"password":`)
 
 	good := "$2b$10$HUSH" + strings.Repeat("h", 49)
 	const linked = `{"user_id":"github|7","email":"al@x","blocked":true,` +
@@ -96,7 +96,8 @@ func TestMoveIn(t *testing.T) {
 	expect(`"f2"}],"password":"` + good)
 
 	const own = "id,email,login_key,has_api_key,old token\n8,d@x,,t,\n9,e@x,HUSH,t,x"
-	load(0, own, "--from=django --group=1", `"old token" looks like a secret`)
+	load(2, own, "--from=django --group=1", `a secret in the attribute "old token"`)
+	load(0, strings.Replace(own, "old token", "old_token", 1), "--from=django --group=1", "2 created")
 	expect(`"login_key":"HUSH"`)
 	if !strings.Contains(export(), "has_api_key") {
 		t.Error("a flag has become private")
@@ -104,11 +105,6 @@ func TestMoveIn(t *testing.T) {
 
 	load(1, "id,email\n9,other@x", "--from=django --group=1"+merge, "may be another person")
 	load(0, "id,email\n9,other@x", "--from=django --group=1 --trust-ids"+merge, "1 changed")
-
-	load(0, `{"id":"p","name":"n","group":1,"attributes":{"password":"HUSH","pwd":"x"}}`, "", "it is not private")
-	if said := c.tandemSays(0, []string{"import", file, "--on-conflict=skip"}, "pwd"); strings.Contains(said, "password") {
-		t.Errorf("a private attribute gets a note:\n%s", said)
-	}
 
 	const locked = `{"id":"c","primary_email_address":"c@x","locked":true,"lockout_expires_in_seconds":60}`
 	load(0, locked, "--from=clerk --group=1", "1 created")

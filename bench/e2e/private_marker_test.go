@@ -338,7 +338,7 @@ func checkPrivateTools(c *testCluster, address string) {
 		run("admin", line, 0, want)
 		run("write+private", line+" --private", 0, marker)
 	}
-	run("admin", "export whole.csv --private", 0, "`tandem private add KEY` there for each of them: pin\n")
+	run("admin", "export whole.csv --private", 0, "exported")
 	run("read", "export users.ndjson", 0, "--private")
 	run("write", "import users.ndjson --on-conflict replace", 0, "")
 	run("admin", "user get --private "+markedID, 0, marker)

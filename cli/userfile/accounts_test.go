@@ -112,8 +112,6 @@ func TestSurprisesGetNotes(t *testing.T) {
 			"--map name=PATH", "password="},
 		{"kratos", `{"id":"a","schema_id":"s","traits":{"login":"a@x"}}`, "--map email=PATH", ""},
 		{"supabase", "id,email,pw\n1,a@x,HASH", "--map password=PATH", ""},
-		{"django", `{"id":1,"email":"a@x","pin":730155,"tokens":5000}`, "private add pin", "add tokens"},
-		{"cognito", "sub,email,api_key\n1,a@x,k", "private add api_key", ""},
 		{"django", "id,email\n1,a@x\n2,b@x\n1,c@x", "line 4 has the id of line 2", ""},
 	})
 	checkAccounts(t, Options{Map: []string{"password=pw", "name="}}, []accountCase{

@@ -116,7 +116,7 @@ func headerOf(row candidate, layout *fields.Layout) header {
 	}
 
 	form := Form{Attributes: columns[fields.Attributes] >= 0, Meta: columns[fields.Created] >= 0,
-		Editable: columns[fields.Base] >= 0}
+		Editable: columns[fields.Base] >= 0, Private: slices.Contains(row.titles, fields.PrivateTitle)}
 	h.mayBeExport = slices.Equal(row.titles, exportTitles(form))
 
 	return h

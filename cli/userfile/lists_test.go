@@ -6,8 +6,6 @@ import (
 	"testing"
 
 	"github.com/xuri/excelize/v2"
-
-	"tandem/cli/userfile/members"
 )
 
 func TestColumnTypes(t *testing.T) {
@@ -93,22 +91,6 @@ func TestBetterReadingKeepsDerivedIDs(t *testing.T) {
 	}
 }
 
-func TestTitlesOfSecrets(t *testing.T) {
-	for title, want := range map[string]bool{
-		"Password [Required]": true, "Initial password [passwordProfile] Required": true, "password_plain": true,
-		"API key (live)": true, "clientSecret": true, "remember_digest": true, "Password (required)": true,
-		"prefer_digests": false, "secretary": false, "email_digest": false, "password_changed_at": false, "Change Password at Next Sign-In": false,
-	} {
-		object := members.Object([]members.Member{{Name: title, Value: members.Quote("text")}})
-		var scanner members.Scanner
-		for range 2 { // the second time, the name is known
-			if got := members.Secrets(&scanner, object) != nil; got != want {
-				t.Errorf("%s: got %v", title, got)
-			}
-		}
-	}
-}
-
 func TestDumpsGiveTheirUsers(t *testing.T) {
 	const junk, ask = `{"name":"junk","email":"j@x"}`, "choose that of the users with --array"
 	const keyed = `{"k1":{"name":"n","email":"e"},"k2":{"name":"n","email":"e"}}`
@@ -170,7 +152,6 @@ func TestAdviceQuotesWholeNames(t *testing.T) {
 
 	checkAccounts(t, Options{Attributes: true}, []accountCase{
 		{"", "name,email," + long + "\nn,e,true\n", "--type '" + long + "=boolean'", ""},
-		{"", "name,email," + long + "_token\nn,e,abcdef\n", "--omit '" + long + "_token'", ""},
 		{"django", `{"model":"a.$b","pk":1,"fields":{}}` + "\n" + account, "--model 'a.$b' reads all", ""},
 	})
 }
@@ -206,10 +187,6 @@ func TestOnlyTextCellsFollowTheDecimalMark(t *testing.T) {
 			{"", file.String(), `{"n":2.125}`, ""},
 		})
 	}
-}
-
-func TestABooleanCellIsNoSecret(t *testing.T) {
-	checkAccounts(t, Options{Attributes: true}, []accountCase{{"", "name,email,otp\nn,e,FALSE", `"otp"`, "secret"}})
 }
 
 func TestSecondFactorsAreCounted(t *testing.T) {

@@ -43,6 +43,7 @@ type Options struct {
 	Array     string   // the path of the users' array, if the file is a JSON object
 	Columns   []string // the titles of a table that has no header
 	Omit      []string
+	Public    []string // the attributes that are no secrets, whatever they look like
 	Types     []string // the values of --type, each COLUMN=TYPE
 	Nulls     []string // the texts that stand for no value
 	From      string   // the system that wrote the file; implies Attributes and KeepCreated
@@ -52,8 +53,6 @@ type Options struct {
 	DateOrder string
 	TempDir   string // a directory that Open may create, and that the caller removes
 	Note      func(string)
-
-	PrivateKeys func() ([]string, error) // asks the cluster; nil if that must not be contacted
 
 	Group       *int64 // if not nil, the group of the users that have none
 	Attributes  bool   // columns and members that are not fields of a user become attributes

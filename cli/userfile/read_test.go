@@ -43,6 +43,7 @@ type result struct {
 	users    []api.User
 	lines    []int
 	formerID string // of the last user
+	secrets  []string
 	said     string // notes, rejections and the final error, one to a line
 }
 
@@ -64,6 +65,9 @@ func readAll(t testing.TB, in io.Reader, options Options) (got result) {
 			continue
 		}
 		got.users = append(got.users, user)
+		for _, path := range record.Secrets {
+			got.secrets = append(got.secrets, strings.Join(path, "."))
+		}
 		got.formerID = record.FormerID
 		got.lines = append(got.lines, record.Line)
 	}

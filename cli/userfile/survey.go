@@ -136,7 +136,7 @@ func surveyEntry(r reading, s *survey, scanner *members.Scanner, e *entry) {
 	noteAssumptions(r, e)
 	noteEffects(r, e)
 	e.refusal = tryTypes(r, &s.types, e)
-	noteSecrets(r, scanner, e)
+	findSecrets(r, scanner, e)
 }
 
 // surveyRecord adds what only the finished record of an entry shows to a survey.

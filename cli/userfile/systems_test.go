@@ -125,10 +125,7 @@ func TestMappings(t *testing.T) {
 		"mark edited away":      {titles + "a,'=1,e,3", Options{}, `kept the apostrophe before the value of "name"`},
 		"typed in a marked row": {titles + "a,'t Hart,'+e,'3", Options{}, `"name":"'t Hart","email":"+e"`},
 
-		"later field":   {`{"name":"n","a":1}` + "\n" + `{"name":"n","b":1}`, Options{}, `line 2: ignoring the fields ["b"]`},
-		"nested secret": {`{"name":"n","a":[{"apiKey":"k"}]}`, Options{Attributes: true}, "`tandem private add a`"},
-		"own export":    {`{"name":"n","attributes":{"password":"p"}}`, Options{}, "`tandem private add password`"},
-		"hash":          {"name,email,h\nn,e,$2y$10$abc", Options{Attributes: true}, `"h" looks like a secret`},
+		"later field": {`{"name":"n","a":1}` + "\n" + `{"name":"n","b":1}`, Options{}, `line 2: ignoring the fields ["b"]`},
 		"omitted": {`{"name":"n","a":1,"b":2,"attributes":{"c":3}}`, Options{Attributes: true, Omit: []string{"A", "c"}},
 			`"attributes":{"b":2}}`},
 		"omitted nothing": {mo, Options{Omit: []string{"pasword"}}, `--omit "pasword" left nothing out`},

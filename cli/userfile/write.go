@@ -19,6 +19,7 @@ import (
 
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/merge"
 	"tandem/gateway/api"
 	"tandem/internal/ndjson"
@@ -42,7 +43,7 @@ type Form struct {
 	Raw    bool // write CSV and TSV without the apostrophes that keep spreadsheets from running formulas
 
 	// The optional columns of a table. JSON and NDJSON have the users as they come.
-	Attributes, Meta, Editable bool
+	Attributes, Meta, Editable, Private bool
 }
 
 // FormOf returns the Form that a file name's extensions indicate. A format that is not empty overrides the extension.
@@ -147,6 +148,9 @@ func exportTitles(form Form) []string {
 	if form.Editable {
 		titles = append(titles, fields.BaseTitle)
 	}
+	if form.Private {
+		titles = append(titles, fields.PrivateTitle)
+	}
 
 	return titles
 }
@@ -174,6 +178,9 @@ func toRows(form Form, users []jsontext.Value, isFirst bool) (rows [][]string, l
 		}
 		if form.Editable {
 			row = append(row, merge.BaseOf(user))
+		}
+		if form.Private {
+			row = append(row, string(members.At(text, fields.MetaName, fields.PrivateName)))
 		}
 		rows = append(rows, row)
 	}

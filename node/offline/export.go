@@ -18,6 +18,8 @@ import (
 	"tandem/internal/ndjson"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/views"
+	"tandem/wire"
 )
 
 const exportHelp = "When a node drops a replica or a witness's writes that may have users which the cluster lacks, " +
@@ -46,7 +48,8 @@ type exportedUser struct {
 	Group      int64           `json:"group"`
 	Attributes json.RawMessage `json:"attributes,omitempty"`
 	Meta       struct {
-		Created time.Time `json:"created"`
+		Created time.Time `json:"created,omitzero"`
+		Private []string  `json:"private,omitzero"` // the keys, so that an import keeps them private
 	} `json:"meta,omitzero"`
 }
 
@@ -70,13 +73,20 @@ func (c Export) Run(out io.Writer) error {
 	if err != nil {
 		return err
 	}
+
+	private, isKnown := privateKeys(source)
+	if !isKnown {
+		fmt.Fprintln(out, "this copy does not record which attributes are private; its own cluster knows, but in any "+
+			"other, first mark them with `tandem private add`")
+	}
+
 	isWhole := !source.Salvaged
 	for _, s := range store.Shards(source.DB) {
 		if len(c.Shards) > 0 && !slices.Contains(c.Shards, s) {
 			isWhole = false
 			continue
 		}
-		isIntact, shardErr := exportShard(source, s, file, out)
+		isIntact, shardErr := exportShard(source, s, private, file, out)
 		isWhole = isWhole && isIntact
 		err = errors.Join(err, shardErr)
 	}
@@ -127,8 +137,30 @@ func openSource(dir, elsewhere string) (store.Stopped, error) {
 	return store.OpenStopped(dir, store.StoppedOptions{Copy: true, AsNode: true})
 }
 
+// privateKeys returns the private attributes in a store's last cluster state. A dropped copy has none.
+func privateKeys(source store.Stopped) (keys []string, isKnown bool) {
+	if !store.HasRaft(source.DB) {
+		return nil, false
+	}
+	saved, err := store.ReadRaftState(source.DB)
+	if err != nil || len(saved) == 0 {
+		return nil, false
+	}
+
+	process := views.Process{Member: shard.PlaceholderMember(0, 0), Least: wire.Least, Most: wire.Most,
+		Rules: views.EntryRules}
+	service, err := views.Load(process, views.SavedLayout(saved, source.Identity.Shards), views.DefaultTiming, saved, 0)
+	if err != nil {
+		return nil, false
+	}
+	state, _, err := views.LastState(service)
+
+	return append(keys, state.Private.Keys...), err == nil
+}
+
 // exportShard appends the readable users of shard s to a file, and reports whether all were readable.
-func exportShard(source store.Stopped, s int, file *os.File, out io.Writer) (isIntact bool, err error) {
+func exportShard(source store.Stopped, s int, private []string, file *os.File, out io.Writer) (
+	isIntact bool, err error) {
 	db, release, err := openReadable(source, s)
 	if err != nil {
 		return false, fmt.Errorf("shard %d: %w", s, err)
@@ -146,7 +178,7 @@ func exportShard(source store.Stopped, s int, file *os.File, out io.Writer) (isI
 		isIntact = false
 	}
 
-	if err := writeUsers(file, users); err != nil {
+	if err := writeUsers(file, users, private); err != nil {
 		return false, err
 	}
 	fmt.Fprintf(out, "wrote %d users of shard %d to %s; the copy's readable counts have %d\n", len(users), s, file.Name(),
@@ -182,13 +214,14 @@ func applySuffix(db store.DB, s int, users map[string]shard.Record, out io.Write
 }
 
 // writeUsers writes users, ordered by id.
-func writeUsers(file io.Writer, users map[string]shard.Record) (err error) {
+func writeUsers(file io.Writer, users map[string]shard.Record, private []string) (err error) {
 	buffer := bufio.NewWriter(file)
 	lines := json.NewEncoder(ndjson.Writer{To: buffer})
 	lines.SetEscapeHTML(false)
 	for _, id := range slices.Sorted(maps.Keys(users)) {
 		u := users[id]
 		line := exportedUser{ID: id, Name: u.Name, Email: u.Email, Group: u.Group, Attributes: []byte(u.Attributes)}
+		line.Meta.Private = private
 		if u.Created != 0 {
 			line.Meta.Created = time.UnixMilli(u.Created).UTC()
 		}

@@ -27,21 +27,20 @@ type fileUser struct {
 	offset int64
 
 	mayBeKnown bool // it has no id of its own, and the cluster may have had users before the import
+
+	exposures []exposure
 }
 
 // userReader returns the next user, or io.EOF at the end. Any error is final.
 type userReader func() (fileUser, error)
 
 // readInput returns a reader of the users from --first on. It opens the input at the first call, which may block. It
-// makes credentials private before it returns the first valid user, and so not for a file that is refused.
+// makes secrets private only from the first valid user on, and so not for a file that is refused.
 func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags Flags, tempDir string,
 	notes chan<- string) userReader {
 	gateway = httpapi.WithContext(ctx, gateway)
 	options := readingOptions(ctx, flags, tempDir, notes)
-	isOnline := !flags.DryRun || options.Merges // other dry runs need no cluster
-	if isOnline {
-		options.PrivateKeys = func() ([]string, error) { return httpapi.PrivateKeys(gateway) }
-	}
+	isOnline := usesCluster(flags)
 
 	var offset int64 // bytes read from in
 	counted := codec.ReaderFunc(func(p []byte) (int, error) {
@@ -53,12 +52,12 @@ func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags 
 	var (
 		next       userfile.Reader
 		opened     int64             // bytes that userfile.Open consumed; for a workbook, the whole file
-		isPrepared bool              // the cluster has been asked to make the credentials private
+		isPrepared bool              // there has been a valid user
 		wasEmpty   bool              // the cluster is known to have had no users then
 		links      map[string]string // from readLinks, once a password hash needs them
 	)
 	check := validation{anyValid: flags.First > 1}
-	triedSecrets := map[string]bool{}
+	tried := refusals{}
 
 	return func() (user fileUser, err error) {
 		if next == nil {
@@ -90,10 +89,9 @@ func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags 
 		if check.anyValid && !isPrepared {
 			isPrepared = true
 			wasEmpty = user.FormerID != "" && isOnline && isEmptyCluster(ctx, gateway)
-			err = markCredentials(gateway, flags, options.Note)
 		}
-		if isValid && err == nil {
-			err = markSecrets(gateway, user.Secrets, triedSecrets, flags, options.Note)
+		if isValid {
+			err = protectSecrets(ctx, gateway, &user, tried, &flags, options.Note)
 		}
 
 		hasOnlyFormerID := user.FormerID != "" && flags.Match == ""
@@ -111,6 +109,9 @@ func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags 
 		return user, err
 	}
 }
+
+// usesCluster reports whether an import may ask the cluster about any line. Most dry runs need none.
+func usesCluster(flags Flags) bool { return !flags.DryRun || flags.OnConflict == conflictMerge }
 
 // readingOptions returns the options for reading the file, whose notes go to a channel until ctx ends.
 func readingOptions(ctx context.Context, flags Flags, tempDir string, notes chan<- string) userfile.Options {

@@ -235,11 +235,13 @@ func previewWrites(lines []fileLine) (writes []preview.Write) {
 		}
 
 		write, hidden := *line.preview, slices.Clone(line.private)
+		secrets := slices.Clone(line.Secrets)
 		for _, user := range []*api.User{cmp.Or(write.Before, write.After), write.After} {
-			for _, path := range members.Secrets(&scanner, user.Attributes) {
-				quoted := members.Quote(path[0]) // unlike a private key, this one may need escapes
-				hidden = append(hidden, string(quoted[1:len(quoted)-1]))
-			}
+			secrets = append(secrets, members.Secrets(&scanner, user.Attributes)...)
+		}
+		for _, path := range secrets {
+			quoted := members.Quote(path[0]) // unlike a private key, this one may need escapes
+			hidden = append(hidden, string(quoted[1:len(quoted)-1]))
 		}
 		write.After = preview.Masked(write.After, write.Before, hidden)
 		write.Before = preview.Masked(write.Before, nil, hidden)

@@ -1,72 +1,200 @@
 package importer
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 
-	"tandem/cli/userfile/fields"
-	"tandem/cli/userfile/systems"
+	"tandem/cli/internal/bulk"
+	"tandem/cli/internal/command"
+	"tandem/cli/userfile/members"
 	"tandem/client/httpapi"
+	"tandem/gateway/api"
+	"tandem/internal/shell"
+	"tandem/shard"
 )
 
-var errNotPrivate = errors.New("cannot make the credentials private")
+// An import publishes no secret. It makes the attribute private before it sends the first line that has one. If it
+// cannot, it stops at that line, unless the line would show readers nothing new, as in an export of the same cluster.
 
-// markPrivate makes attributes private in which --from stores credentials, and returns a note about that.
-func markPrivate(gateway httpapi.Client, keys []string, flags Flags) (note string, err error) {
-	list := strings.Join(keys, ", ")
-	if flags.DryRun {
-		return "the import will make these attributes private: " + list, nil
-	}
+var errNotPrivate = errors.New("cannot make attributes private")
 
-	// A key that is listed already is marked again if possible, because only that waits until it holds everywhere.
-	listed, err := httpapi.PrivateKeys(gateway)
-	for i := 0; err == nil && i < len(keys); i++ {
-		err = httpapi.SetPrivate(gateway, keys[i], true)
-		if httpapi.IsDenied(err) && slices.Contains(listed, keys[i]) {
-			err = nil
-		}
-	}
-	if err != nil {
-		return "", fmt.Errorf("%w (%s), which takes `tandem private add` or the admin role: %w", errNotPrivate, list, err)
-	}
+// refusals has, by key, why an attribute stays public, or nil if it is private.
+type refusals map[string]error
 
-	return "these attributes are private: " + list, nil
+// exposure is a secret of a line in an attribute that stays public.
+type exposure struct {
+	key   string
+	cause error
 }
 
-// markCredentials makes the credentials private that a system is known to export.
-func markCredentials(gateway httpapi.Client, flags Flags, note func(string)) error {
-	keys := fields.Credentials(systems.Choose(flags.From, nil), flags.Omit)
-	if len(keys) == 0 {
-		return nil
-	}
-
-	text, err := markPrivate(gateway, keys, flags)
-	if err == nil {
-		note(text)
-	}
-
-	return err
-}
-
-// markSecrets makes a team's own credentials private, unless they are among tried. They are only guessed, so a refusal
-// does not end the import.
-func markSecrets(gateway httpapi.Client, keys []string, tried map[string]bool, flags Flags,
+// protectSecrets makes the attributes private that have a user's secrets, and records in it those that stay public.
+func protectSecrets(ctx context.Context, gateway httpapi.Client, user *fileUser, tried refusals, flags *Flags,
 	note func(string)) error {
-	for _, key := range keys {
-		if tried[key] {
-			continue
+	var fresh [][]string
+	for _, path := range user.Secrets {
+		if _, isTried := tried[path[0]]; !isTried {
+			tried[path[0]] = shard.CheckPrivate(path[0])
+			fresh = append(fresh, path)
 		}
-		tried[key] = true
+	}
+	if fresh != nil {
+		if err := markPrivate(ctx, gateway, fresh, tried, *flags, note); err != nil {
+			return fmt.Errorf("%w: %w", errNotPrivate, err)
+		}
+	}
 
-		text, err := markPrivate(gateway, []string{key}, flags)
-		if errors.Is(err, httpapi.ErrPermanent) {
-			text = fmt.Sprintf("%.80q looks like a secret, but every reader sees it: %v", key, err)
-		} else if err != nil {
+	for _, path := range user.Secrets {
+		if key := path[0]; tried[key] != nil && !members.IsEmpty(members.At(user.Text, "attributes", key)) {
+			user.exposures = append(user.exposures, exposure{key, tried[key]})
+		}
+	}
+
+	return nil
+}
+
+// markPrivate makes the attributes private at which paths start, and says so. It records any refusal in tried, and
+// fails only if the cluster cannot be asked.
+func markPrivate(ctx context.Context, gateway httpapi.Client, paths [][]string, tried refusals, flags Flags,
+	note func(string)) error {
+	var listed []string
+	if usesCluster(flags) {
+		err := bulk.KeepTrying(ctx, func() (err error) {
+			listed, err = httpapi.PrivateKeys(gateway)
+			return err
+		})
+		if err != nil {
 			return err
 		}
-		note(text)
+	}
+
+	needed := len(listed)
+	for key, refusal := range tried {
+		if refusal == nil && !slices.Contains(listed, key) {
+			needed++
+		}
+	}
+
+	var marked []string
+	defer func() { noteMarked(marked, flags, note) }() // also those before a failure
+
+	for _, path := range paths {
+		key := path[0]
+		isListed := slices.Contains(listed, key)
+		switch {
+		case tried[key] != nil:
+			tried[key] = errors.New(`its name is too long, or has white space or one of . , + / " \; rename it`)
+		case isListed:
+		case needed > shard.MaxPrivate:
+			tried[key] = fmt.Errorf("at most %d attributes can be, and this file needs %d; put several into one object",
+				shard.MaxPrivate, needed)
+		case usesCluster(flags):
+			tried[key] = checkUnused(ctx, flags.Flags, key)
+		}
+
+		// A key that is listed already is marked again if possible, because only that waits until it holds everywhere.
+		if tried[key] == nil && !flags.DryRun {
+			switch err := httpapi.SetPrivate(gateway, key, true); {
+			case err == nil, isListed && httpapi.IsDenied(err):
+			case errors.Is(err, httpapi.ErrPermanent):
+				tried[key] = fmt.Errorf("%w; have an administrator run %s", err, addCommand(key))
+			default:
+				return fmt.Errorf("%s: %w", key, err)
+			}
+		}
+
+		if tried[key] == nil && !isListed {
+			marked = append(marked, describePath(path))
+		}
+	}
+
+	return nil
+}
+
+// checkUnused fails if a stored user may have an attribute. Its application reads that, so a guess must not hide it.
+func checkUnused(ctx context.Context, flags httpapi.Flags, key string) error {
+	gateway, err := httpapi.NewBulk(flags, command.RequestTimeout+api.ScanTimeout) // a scan sends nothing until it ends
+	var page httpapi.Page
+	if err == nil {
+		query := url.Values{"filter": {shard.AttributePrefix + `"` + key + `":*`}, "limit": {"1"}, "fields": {"id"}}
+		page, err = httpapi.ListUsers(httpapi.WithContext(ctx, gateway), query)
+	}
+
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot tell whether stored users have it: %w; run %s", err, addCommand(key))
+	case len(page.Users) > 0:
+		return fmt.Errorf("stored users have it, and their readers would lose it; if they should, run %s", addCommand(key))
+	}
+
+	return nil
+}
+
+func addCommand(key string) string { return "`tandem private add " + shell.Word(key) + "`" }
+
+// describePath names the attribute that has a secret, and where, if that is not evident.
+func describePath(path []string) string {
+	if len(path) == 1 {
+		return path[0]
+	}
+
+	return fmt.Sprintf("%s (for its %.60q)", path[0], strings.Join(path[1:], "."))
+}
+
+// noteMarked says which attributes have become private, or would.
+func noteMarked(names []string, flags Flags, note func(string)) {
+	const effect = "; reading them, also in a backup, takes the permission private; "
+	list := strings.Join(names, ", ")
+
+	switch {
+	case names == nil:
+	case flags.DryRun:
+		note("the import will make these attributes private for all users: " + list + effect + "it stops instead if " +
+			"it lacks the admin role, or if stored users have one as public; --public KEY keeps one public")
+	default:
+		note("made these attributes private for all users: " + list + effect + "if one is no secret, run " +
+			"`tandem private remove KEY`, and import with --public KEY from then on")
+	}
+}
+
+// checkExposures fails if one of some lines would show readers a secret that they cannot read already.
+func checkExposures(gateway httpapi.Client, lines []fileLine, flags Flags) error {
+	var open []*fileLine
+	var ids []string
+	for i := range lines {
+		if line := &lines[i]; line.exposures != nil && line.State != bulk.Rejected {
+			open = append(open, line)
+			if usesCluster(flags) && shard.CheckID(line.ID) == nil {
+				ids = append(ids, line.ID)
+			}
+		}
+	}
+
+	stored, err := readStored(gateway, ids)
+	if err != nil {
+		return err
+	}
+
+	for _, line := range open {
+		user, exists := stored[line.ID]
+		if exists && !line.merges && !overwrites(flags.OnConflict) {
+			line.State = bulk.Exists // not sent, because the user could be deleted meanwhile
+			line.Status, line.Reason = http.StatusConflict, "user "+line.ID+" already exists"
+			continue
+		}
+
+		for _, e := range line.exposures {
+			given := members.At(line.Text, "attributes", e.key)
+			if !slices.Equal(given, members.At(user.Attributes, e.key)) {
+				word := shell.Word(strings.ReplaceAll(e.key, ",", `\,`))
+				return fmt.Errorf("line %d has a secret in the attribute %.80q, which was not made private: %w, or leave "+
+					"it out with --omit %s, or let every reader see it with --public %[4]s", line.Line, e.key, e.cause, word)
+			}
+		}
 	}
 
 	return nil

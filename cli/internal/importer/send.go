@@ -19,6 +19,9 @@ func startSenders(ctx context.Context, n int, gateway httpapi.Client, flags Flag
 		if err == nil && !flags.TrustEdits {
 			err = rejectDamaged(gateway, batch.lines)
 		}
+		if err == nil {
+			err = checkExposures(gateway, batch.lines, flags)
+		}
 
 		writer := gateway
 		for round := 0; err == nil; round++ {

@@ -32,6 +32,7 @@ type Layout struct {
 	omitted []bool          // by column
 	hasName []bool          // by column
 	blocks  []int           // the column of each of System.Blocks, or -1
+	metas   []int           // the columns that may list the private attributes
 	factors []place         // those of System.Factors that have a column
 	paths   [][]string      // by column: the keys in a title such as attributes.address.city
 
@@ -59,6 +60,9 @@ func Match(titles []string, rules Rules) *Layout {
 	for i, title := range titles {
 		keys[i] = normalize(title)
 		l.omitted = append(l.omitted, IsAmong(rules.Omit, title))
+		if title == MetaName || strings.EqualFold(strings.TrimSpace(title), PrivateTitle) {
+			l.metas = append(l.metas, i)
+		}
 	}
 	matchAttributes(l, titles, keys, rules)
 	matchSystem(l, system, titles, keys)

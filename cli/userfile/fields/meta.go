@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/go-json-experiment/json"
+
 	"tandem/cli/moment"
 	"tandem/cli/userfile/members"
 	"tandem/shard"
@@ -18,22 +20,50 @@ import (
 // columns are not simply "created" and "updated", so that another program's columns of those names can become
 // attributes.
 const (
-	metaName     = "meta"
-	CreatedTitle = metaName + ".created"
-	UpdatedTitle = metaName + ".updated"
-	BaseTitle    = metaName + ".base"
+	MetaName     = "meta"
+	CreatedTitle = MetaName + ".created"
+	UpdatedTitle = MetaName + ".updated"
+	BaseTitle    = MetaName + ".base"
+	PrivateName  = "private"
+	PrivateTitle = MetaName + "." + PrivateName
 )
 
 // isMeta reports whether a column or member has what a cluster recorded about a user. Other programs have members
 // named meta too, with other content.
 func isMeta(member members.Member) bool {
-	if member.Name != metaName {
+	if member.Name != MetaName {
 		return strings.EqualFold(member.Name, CreatedTitle) || strings.EqualFold(member.Name, UpdatedTitle) ||
-			member.Name == metaName+".etag"
+			strings.EqualFold(member.Name, PrivateTitle) || member.Name == MetaName+".etag"
 	}
 
-	isForeign := func(m members.Member) bool { return m.Name != "etag" && m.Name != "created" && m.Name != "updated" }
+	isForeign := func(m members.Member) bool {
+		listsKeys := m.Name == PrivateName && m.Value.Kind() == '['
+		return m.Name != "etag" && m.Name != "created" && m.Name != "updated" && !listsKeys
+	}
 	return member.Value.Kind() == '{' && !slices.ContainsFunc(members.Of(member.Value), isForeign)
+}
+
+// PrivateKeys returns the attributes that were private where a record was exported. Omitting the meta does not make
+// them public.
+func PrivateKeys(record []members.Member, l *Layout) (keys []string, err error) {
+	for _, column := range l.metas {
+		list := record[column].Value
+		isObject := record[column].Name == MetaName
+		if isObject {
+			list = members.At(list, PrivateName)
+		}
+
+		var more []string
+		switch {
+		case members.IsEmpty(list):
+		case json.Unmarshal([]byte(members.Text(list)), &more) == nil:
+			keys = append(keys, more...)
+		case !isObject: // another program's meta may have anything
+			err = errors.New(PrivateTitle + `: expected the keys of the private attributes, such as ["password"]`)
+		}
+	}
+
+	return keys, err
 }
 
 // setCreated parses a user's creation time. An empty one is unknown.

@@ -246,7 +246,7 @@ func setGroup(user *Object, rules Rules) error {
 // Encode returns a user as JSON, with its id first.
 func Encode(user *Object) []byte {
 	names := Names
-	names[Created] = metaName // which a gateway ignores
+	names[Created] = MetaName // which a gateway ignores
 
 	all := make([]members.Member, 0, len(names))
 	for field, name := range names {

@@ -1,0 +1,78 @@
+package userfile
+
+import (
+	"strings"
+	"testing"
+
+	"tandem/cli/userfile/members"
+)
+
+func expectSecret(t *testing.T, title, value string, want bool) {
+	t.Helper()
+	object := members.Object([]members.Member{{Name: title, Value: members.Quote(value)}})
+	var scanner members.Scanner
+	for range 2 { // the second time, the name is known
+		if got := members.Secrets(&scanner, object) != nil; got != want {
+			t.Errorf("%s: got %v", object, got)
+		}
+	}
+}
+
+func TestTitlesOfSecrets(t *testing.T) {
+	for _, title := range []string{"Password [Required]", "Initial password [passwordProfile] Required", "password_plain",
+		"API key (live)", "clientSecret", "remember_digest", "Password (required)", "Password *", "Password Hash", "API-KEY",
+		"userPw", "PIN2", "2FA code", "Passwort", "Senha", "senhaHash", "Mot de passe", "mot_de_passe", "Contraseña",
+		"contrasen\u0303a", "Lösenord", "Hasło", "ŞIFRE", "Пароль", "登录密码", "Mật khẩu"} {
+		expectSecret(t, title, "text", true)
+	}
+	for _, title := range []string{"prefer_digests", "secretary", "email_digest", "password_changed_at", "secretCreatedAt",
+		"Change Password at Next Sign-In", "avatar_hash", "Bus pass", "has_api_key", "token_count", "resenha", "passport",
+		"PIN code", "public_key", "value"} {
+		expectSecret(t, title, "text", false)
+	}
+	expectSecret(t, "otp", "FALSE", false)
+	expectSecret(t, "user_token", "t", true)
+	expectSecret(t, "is_token", "more than a flag", true)
+}
+
+func TestValuesThatAreSecrets(t *testing.T) {
+	key := strings.Repeat("aB3/", 16)
+	for _, value := range []string{goodHash, "old: " + goodHash, "{bcrypt}" + goodHash, "$6$salt$" + key, "$P$" + key,
+		"$y$j9T$" + key, "argon2$argon2id$v=19$" + key, "sha1$salt$" + key, "pbkdf2:sha256:600000$salt$" + key,
+		"scrypt:32768:8:1$salt$" + key, "SCRAM-SHA-256$4096:" + key, "{SSHA}" + key, "AQAAAAIAAYag" + key,
+		"*" + strings.Repeat("A1", 20), "-----BEGIN EC PRIVATE KEY-----\n" + key, "otpauth://totp/a?secret=" + key} {
+		expectSecret(t, "x", value, true)
+	}
+	for _, value := range []string{"$5", "$5 to $10 for each of the first twenty", "US$100", "{base}/" + key, "*", key,
+		"-----BEGIN PUBLIC KEY-----\n" + key, "[draft", `{"a":"b"}`} {
+		expectSecret(t, "x", value, false)
+	}
+}
+
+func TestSecretsAreFoundWhereverTheyAre(t *testing.T) {
+	user := func(more string) string { return `{"id":"a","name":"n",` + more + "}" }
+
+	for text, want := range map[string]string{
+		user(`"a":[{"apiKey":"k"}]`):                                                 "a.0.apiKey",
+		user(`"attributes":{"password":"p","b":1}`):                                  "password",
+		user(`"pin":730155,"pass":123456,"tokens":5000,"pw":"","otp":true`):          "pin pass",
+		user(`"earlier":["x","` + goodHash + `"]`):                                   "earlier.1",
+		user(`"a":[{"Name":"city","Value":"x"},{"Name":"api_key","Value":"k"}]`):     "a.1.Value",
+		user(`"a":[{"name":"api_key"},{"value":"x"}]`):                               "",
+		user(`"b":1,"meta":{"private":["b","c"]}`):                                   "b c",
+		user(`"meta":{"private":true}`):                                              "",
+		user(`"token":"t","meta":{"private":["kept"]},"kept":{"password":"public"}`): "token",
+		"name,email,data\nn,e,\"{\"\"a\"\":{\"\"token\"\":\"\"t\"\"}}\"":             "data.a.token",
+		"name,email,attributes.a.secret,META.PRIVATE\nn,e,s,[\"b\"]":                 "b a.secret",
+	} {
+		got := readText(t, text, Options{Attributes: true, Public: []string{"Kept"}, Group: new(int64(1))})
+		if len(got.users) != 1 || strings.Join(got.secrets, " ") != want {
+			t.Errorf("%s: got %+v, want the secrets %q", text, got, want)
+		}
+	}
+
+	checkAccounts(t, Options{}, []accountCase{
+		{"", "name,email\nn,HASH", "rejected 2: email: this is a password hash", "HASH"},
+		{"", "name,email,meta.private\nn,e,pin", "rejected 2: meta.private: expected", ""},
+	})
+}
