@@ -17,6 +17,7 @@ type importFlags struct {
 	Map         []string `help:"Where the id, name, email, group, attributes, time created or, with --from, password is: a column as in 'name=Full name', a path as in email=contact.mail, or several as in name=first+last. 'id=' ignores the file's ids. Repeatable." placeholder:"FIELD=COLUMN"`
 	Columns     []string `help:"Titles for a table that has no header, such as id,name,email." placeholder:"TITLE" env:"-"`
 	Array       string   `help:"Path of the users in a JSON document, such as data.people. The default is detected." placeholder:"PATH" env:"-"`
+	Partial     bool     `help:"Accept a file that says it is only a page of a longer list." env:"-"`
 	Model       string   `help:"Model of the accounts in a dump of Django, such as shop.user. Needed if several look like accounts." placeholder:"NAME" env:"-"`
 	Omit        []string `help:"Column, top-level JSON field or attribute to leave out. Repeatable." placeholder:"NAME"`
 	Public      []string `help:"Attribute to import as public, although it looks like a secret or was private. Repeatable." placeholder:"KEY" env:"-"`
@@ -45,7 +46,7 @@ func (importFlags) Help() string {
 		"has the fields name, email, group and optionally id and attributes. A line is rejected in every mode if " +
 		"another user has its value of a unique field. Attributes that hold secrets become private, or the import " +
 		"stops. " +
-		"Exit code: 0 all lines imported, 1 some lines rejected, 2 incomplete (the output shows how to resume)."
+		"Exit code: 0 all lines imported, 1 some lines rejected, 2 incomplete (the output shows why, and how to go on)."
 }
 
 // Run runs "tandem import".
@@ -54,7 +55,7 @@ func (flags importFlags) Run(std command.Streams) error {
 		Sheet: flags.Sheet, Map: flags.Map, Group: (*int64)(flags.Group), Attributes: flags.Attributes,
 		KeepCreated: flags.KeepCreated, From: flags.From, Columns: flags.Columns, Array: flags.Array, Model: flags.Model,
 		Omit: flags.Omit, TimeZone: flags.TimeZone, DateOrder: flags.DateOrder, Types: flags.Type, Nulls: flags.Null,
-		Match: flags.Match, Public: flags.Public}
+		Match: flags.Match, Public: flags.Public, Partial: flags.Partial}
 
 	return importer.Run(std, importer.Flags{Flags: flags.Flags, Options: options, SummaryFlags: flags.SummaryFlags,
 		File: flags.File, DryRun: flags.DryRun, OnConflict: importer.ConflictMode(flags.OnConflict),

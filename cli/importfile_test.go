@@ -32,6 +32,20 @@ func TestCSVWithoutAHeaderIsRefused(t *testing.T) {
 	}
 }
 
+func TestAPageOfAListIsNoCompleteImport(t *testing.T) {
+	t.Parallel()
+	r, text := newRig(t, ample, ample/2), `{"users":[`+ada+`],"total":250}`
+	for _, flag := range []string{"--dry-run", "--on-conflict=fail"} {
+		code, output, _ := r.runImport(text, flag)
+		if code != ExitIncomplete || !strings.Contains(output, "1 of 250 users") || strings.Contains(output, "--first") {
+			t.Errorf("%s: %d %s", flag, code, output)
+		}
+	}
+	if code, output, _ := r.runImport(text, "--partial", "--on-conflict=skip"); code != 0 || !strings.Contains(output, "1 skipped") {
+		t.Errorf("%d %s", code, output)
+	}
+}
+
 func TestUsersWithoutAnIDAreCreatedOnce(t *testing.T) {
 	t.Parallel()
 	r, text := newRig(t, ample, ample/2), strings.Repeat(`{"name":"n","email":"e","group":1}`+"\n", 3)

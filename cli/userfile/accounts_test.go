@@ -106,7 +106,7 @@ func TestVersionsOfExports(t *testing.T) {
 
 func TestSurprisesGetNotes(t *testing.T) {
 	checkAccounts(t, Options{}, []accountCase{
-		{"django", "id,email,last_name,forename\n1,a@x,Ek,Mo", "1 of 1 accounts lack a full name", ""},
+		{"django", "id,email,last_name,called\n1,a@x,Ek,Mo", "1 of 1 accounts lack a full name", ""},
 		{"django", "id,email,first_name,last_name\n1,a@x,Mo,Ek\n2,b@x,Al,", `"name":"Al"`, "name="},
 		{"auth0", `{"user_id":"sms|1","name":"a@x","email":"a@x","user_metadata":{"full_name":"Mo"}}`,
 			"--map name=PATH", "password="},

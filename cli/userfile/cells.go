@@ -105,10 +105,10 @@ func trimCells(r reading, h header, line int, cells []codec.Cell) []codec.Cell {
 		case field >= 0 && merge.IsAsExported(cellOf(h, cells, fields.Base), field, cell.Text):
 			continue // a spreadsheet drops the quotes that protect the spaces
 		case cell.Quoted || h.mayBeExport && strings.TrimLeftFunc(cell.Text, unicode.IsSpace) == cell.Text:
-			if field == fields.Email && what == "" {
-				note(r, noteEmailSpaces, line, shown)
-			} else {
+			if field != fields.Email || what != "" {
 				note(r, noteSpacesKept, line, what, shown)
+			} else if !strings.ContainsFunc(shown, isInvisible) { // or else cleanEmail removes them
+				note(r, noteEmailSpaces, line, shown)
 			}
 			continue
 		default:

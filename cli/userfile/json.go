@@ -2,6 +2,7 @@ package userfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -102,6 +103,9 @@ func readDocument(r reading, text codec.Text, s shape) entryReader {
 		if err == io.EOF && previous == 0 {
 			note(r, noteEmpty)
 		}
+		if err == io.EOF && !r.Partial {
+			err = cmp.Or(checkPages(s.paging), err)
+		}
 		if err != nil {
 			return entry{}, err
 		}
@@ -167,7 +171,7 @@ func objectEntry(r reading, text codec.Text, o *objects, line int, key string, r
 	if name := e.user.Text[fields.Name]; strings.Trim(name, " ") != name {
 		note(r, noteSpacesKept, line, "", name)
 	}
-	if email := e.user.Text[fields.Email]; strings.Trim(email, " ") != email {
+	if email := e.user.Text[fields.Email]; strings.Trim(email, " ") != email && !strings.ContainsFunc(email, isInvisible) {
 		note(r, noteEmailSpaces, line, email)
 	}
 	if hadDerivedID(&e.user) {

@@ -77,11 +77,61 @@ func TestUsualTitles(t *testing.T) {
 	})
 }
 
+func TestNoNameIsStoredInHalf(t *testing.T) {
+	cases := []accountCase{
+		{"", `{"name":"Mo","lastName":"Ek","email":"e"}`, `"name":"Mo Ek"`, "ignoring"},
+		{"", `{"name":{"name":"Mo","surname":"Ek"},"email":"e"}`, `"name":"Mo Ek"`, ""},
+		{"pocketbase", `{"id":"a","name":"Mo","surname":"Ek","tokenKey":"k"}`, `"name":"Mo Ek"`, ""},
+		{"django", "id,email,name,surname\n1,a@x,Mo,Ek", `"name":"Mo Ek"`, ""},
+		{"django", "id,email,name,last_name\n1,a@x,Mo,Ek", `"name":"Mo Ek"`, "lack a full"},
+		{"django", "id,email,name,last_name\n1,a@x,Mo Ek,Ek", `"name":"Mo Ek"`, ""},
+		{"supabase", "id,email,raw_user_meta_data\n" + `1,a@x,"{""name"":""Mo"",""surname"":""Ek""}"`, `"name":"Mo Ek"`, ""},
+		{"auth0", `{"user_id":"sms|1","name":"mo7","given_name":"Mo","email":"e@x"}`, `"name":"mo7"`, ""},
+	}
+	for table, want := range map[string]string{
+		"name,surname\nMo,Ek":                       "Mo Ek",
+		"name,last_name\nAna de Sá,de Souza":        "Ana de Sá de Souza",
+		"name,surname\nMartina,Martin":              "Martina Martin",
+		"Name,Vorname\nMüller Roth,Jan":             "Jan Müller Roth",
+		"name,first name\nVan der Berg,Jan":         "Jan Van der Berg",
+		"Vorname,Familienname\nMo,Ek":               "Mo Ek",
+		"First,Surname\nMo,Ek":                      "Mo Ek",
+		"name,first_name,last_name\nEk,Mo,Ek":       "Mo Ek",
+		"name,surname\nMo Ek,EK":                    "Mo Ek",
+		"name,surname\nMo Ek,":                      "Mo Ek",
+		"name,last\nMo Ek,today":                    "Mo Ek",
+		"name,surname\nJiří Dvořák,Dvorak":          "Jiří Dvořák",
+		"name,surname\nInes Varga,Varga-Holm":       "Ines Varga",
+		"name,surname\n田中太郎,田中":                     "田中太郎",
+		"name,first_name\nBob Lind,Robert":          "Bob Lind",
+		"name,first_name,last_name\nBob,Robert,Orr": "Bob",
+		"Full name,surname\nMo,Ek":                  "Mo",
+	} {
+		cases = append(cases, accountCase{"", "email," + replace(table, "\n", "\ne,"), `"name":"` + want + `"`, ""})
+	}
+	checkAccounts(t, Options{}, cases)
+
+	for _, options := range []Options{{Map: []string{"name=name"}}, {Omit: []string{"surname"}}} {
+		checkAccounts(t, options, []accountCase{{"", "name,surname,email\nMo,Ek,e", `"name":"Mo"`, ""}})
+	}
+}
+
+func TestInvisibleCharactersLeaveEmails(t *testing.T) {
+	const persian = "نامه\u200cای@x.org"
+	cases := []accountCase{{"", "name,email\nn," + persian, persian, "invisible"}}
+	for _, email := range []string{"mo@x.org\u200b", "\u200e mo@x.org", "\u202amo@x.org\u202c", "m\u00ado@\u200dx.org", "mo@x.org\u00a0", "mo\ufeff@x.org\x7f"} {
+		cases = append(cases, accountCase{"", "name,email\nn,\"" + email + `"`, `"email":"mo@x.org"`, "kept"},
+			accountCase{"", `{"name":"n","email":"` + email + `"}`, "line 1: removed the invisible", "kept"})
+	}
+	checkAccounts(t, Options{}, cases)
+}
+
 func TestBetterReadingKeepsDerivedIDs(t *testing.T) {
 	for file, before := range map[string][]string{
 		`{"first_name":"Mo","last_name":"Ek","email":"mo@x","group":1}`: {"name="},
 		`{"name":"Mo","mail":"mo@x","group":1}`:                         {"email="},
 		"first,last,mail,group\nMo,Ek,mo@x,1":                           {"name=first+last", "email=mail"},
+		"name,surname,email,group\nMo,Ek,mo@x,1":                        {"name=name"},
 		"name,email,group\nMo,NULL,1":                                   nil,
 	} {
 		got, want := readText(t, file, Options{Nulls: []string{"NULL"}}), readText(t, file, Options{Map: before})

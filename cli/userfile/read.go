@@ -58,10 +58,11 @@ type Options struct {
 	Attributes  bool   // columns and members that are not fields of a user become attributes
 	KeepCreated bool   // read the users' creation times
 	Replaces    bool   // the users will replace stored ones
+	Partial     bool   // the file may be a part of a longer list
 	Merges      bool   // the users will be merged into stored ones, and so may lack fields
 }
 
-// Reader returns the next record, or io.EOF at the end. Any error is final.
+// Reader returns the next record, or at the end io.EOF or an ErrPartial. Any error is final.
 type Reader func() (Record, error)
 
 // reading is what the readers of all formats share.

@@ -42,7 +42,7 @@ const maxRecentIDs = 100_000
 func noteRepeat(r reading, lines map[uint64]int, e *entry) {
 	key := xxhash.Sum64String(e.ID)
 	if first, found := lines[key]; found {
-		note(r, "line %d has the id of line %d, so both are one user, as are later lines like them; if they are "+
+		note(r, "line %d has the id of line %d, so both are about one user, as are later lines like them; if they are "+
 			"different people, use --map id=PATH", e.Line, first)
 	}
 

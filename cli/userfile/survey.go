@@ -76,7 +76,7 @@ func readRecords(r reading, next entryReader) Reader {
 			b.isFull = len(b.held) >= maxHeldUsers || size > maxHeldBytes
 			b.wasFull = b.wasFull || b.isFull
 
-			switch atEnd := err == io.EOF; {
+			switch atEnd := err == io.EOF || errors.Is(err, ErrPartial); {
 			case e.refusal != nil && b.wasFull:
 				err = fmt.Errorf("%w; the users so far came from the first", e.refusal)
 			case e.refusal != nil:

@@ -111,8 +111,6 @@ func TestMappings(t *testing.T) {
 
 		"realms":       {`[{"id":"r","users":[` + mo + `]}]`, Options{}, "--array 0.users"},
 		"second realm": {`[{"users":[{"email":"c@x"}]},{"users":[` + mo + `]}]`, Options{Array: "1.users"}, mo + "\nnote: ignoring"},
-		"first page":   {`{"Users":[` + mo + `],"NextToken":"t"}`, Options{}, "the file has a NextToken"},
-		"empty token":  {`{"NextToken":"","Users":[` + mo + `]}`, Options{}, mo + "\nnote: reading"},
 		"other emails": {"id,first_name,mail\na,Mo,mo@x", Options{From: "clerk"}, "--map email=PATH"},
 		"no times":     {"id,primary_email_address\na,mo@x", Options{From: "clerk"}, "--map created=PATH"},
 

@@ -16,9 +16,6 @@ import (
 	"tandem/cli/userfile/systems"
 )
 
-// pageTokens are the members with which a response says that its list is incomplete.
-var pageTokens = []string{"NextToken", "PaginationToken", "nextPageToken"}
-
 // shape is how the users of a JSON file are arranged.
 type shape struct {
 	isDocument bool   // the file does not have one user per line
@@ -29,6 +26,7 @@ type shape struct {
 	depth   int  // of the elements of the list that is being read, or 0
 	skips   bool // that list is not the users'
 	isFound bool
+	paging  paging
 }
 
 // inspectJSON finds the shape of a file from its first value. It may replace the text's reader.
@@ -147,6 +145,9 @@ func nextElement(r reading, text codec.Text, decoder *jsontext.Decoder, s *shape
 			key = members.Text(value)
 		}
 		value, err = decoder.ReadValue()
+		if err == nil {
+			s.paging.users++
+		}
 		return key, value, err
 	case !s.isWrapped:
 		s.depth = 1
@@ -157,11 +158,14 @@ func nextElement(r reading, text codec.Text, decoder *jsontext.Decoder, s *shape
 	}
 
 	token, err := decoder.ReadToken()
-	isValue := err == nil && kind == '"' && depth == 1 && tokens%2 == 1
-	if isValue && token.String() != "" {
-		if name := decoder.StackPointer().LastToken(); slices.Contains(pageTokens, name) {
-			note(r, "the file has a %s, so the system has more users than this page; import every page", name)
-		}
+	isValue := container == '{' && tokens%2 == 1 && kind != '{' && kind != '['
+	switch {
+	case err != nil, !s.isWrapped:
+	case isValue:
+		path := strings.Join(slices.Collect(decoder.StackPointer().Tokens()), ".")
+		readPaging(&s.paging, path, s.list, token)
+	case decoder.StackDepth() == 0:
+		endPage(&s.paging)
 	}
 
 	return "", nil, err

@@ -190,9 +190,10 @@ func checkExposures(gateway httpapi.Client, lines []fileLine, flags Flags) error
 		for _, e := range line.exposures {
 			given := members.At(line.Text, "attributes", e.key)
 			if !slices.Equal(given, members.At(user.Attributes, e.key)) {
-				word := shell.Word(strings.ReplaceAll(e.key, ",", `\,`))
+				key := strings.ReplaceAll(e.key, ",", `\,`) // these flags take lists
 				return fmt.Errorf("line %d has a secret in the attribute %.80q, which was not made private: %w, or leave "+
-					"it out with --omit %s, or let every reader see it with --public %[4]s", line.Line, e.key, e.cause, word)
+					"it out with --omit %s, or let every reader see it with --public %s", line.Line, e.key, e.cause,
+					shell.Word(key), shell.Word(key))
 			}
 		}
 	}

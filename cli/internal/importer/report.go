@@ -41,6 +41,7 @@ type tracker struct {
 
 	anyLines   bool // some batch had a line
 	reachedEOF bool
+	partial    error // why the input is not the whole list of users
 	failure    error // the first one, which ends the import
 	saveErr    error // why the rejected lines are no longer saved
 
@@ -122,6 +123,7 @@ func finishBatch(before tracker, batch lineBatch, flags Flags, log io.Writer) tr
 	p, rejected := countBatch(before, batch, flags)
 	p.anyLines = p.anyLines || len(batch.lines) > 0
 	p.reachedEOF = p.reachedEOF || batch.last
+	p.partial = cmp.Or(p.partial, batch.partial)
 
 	printExcerpts(describeRejected(rejected, before.rejected), log)
 	p.warnings = printWarnings(batch.lines, p.warnings, flags.DryRun, log)
@@ -165,7 +167,7 @@ func summarize(p tracker, flags Flags, start time.Time) jsonSummary {
 		WithoutEmail: p.withoutEmail,
 		Warnings:     p.warnings,
 		Fields:       p.tally,
-		Outcome:      command.Outcome{Complete: isComplete(p), Seconds: command.SecondsSince(start)},
+		Outcome:      command.Outcome{Complete: isComplete(p) && p.partial == nil, Seconds: command.SecondsSince(start)},
 	}
 	if flags.DryRun {
 		summary.Valid = new(p.created + p.changed + p.skipped)
@@ -203,6 +205,9 @@ func exitError(p tracker, isDryRun bool) error {
 	cause := cmp.Or(p.failure, command.ErrInterrupted)
 
 	switch {
+	case isComplete(p) && p.partial != nil:
+		return command.Exit(command.Incomplete, fmt.Errorf("%w; put all pages into one file and import that with "+
+			"--on-conflict skip, or import each with --partial", p.partial))
 	case isComplete(p) && p.rejected > 0:
 		return command.Exit(command.Failed, nil)
 	case isComplete(p):

@@ -30,11 +30,12 @@ type Layout struct {
 	labels  [count][]string // by source: those of its paths that have a column
 	usual   [count]int      // how many of the sources are those of wanted; the rest are a system's further places
 	omitted []bool          // by column
-	hasName []bool          // by column
-	blocks  []int           // the column of each of System.Blocks, or -1
-	metas   []int           // the columns that may list the private attributes
-	factors []place         // those of System.Factors that have a column
-	paths   [][]string      // by column: the keys in a title such as attributes.address.city
+	parts   nameParts
+	hasName []bool     // by column
+	blocks  []int      // the column of each of System.Blocks, or -1
+	metas   []int      // the columns that may list the private attributes
+	factors []place    // those of System.Factors that have a column
+	paths   [][]string // by column: the keys in a title such as attributes.address.city
 
 	// spellings has, by column, the system's own title for one that was retyped. Only that is private, or has a type.
 	spellings map[int]string
@@ -110,6 +111,7 @@ func Match(titles []string, rules Rules) *Layout {
 		}
 	}
 	l.hasName = nameColumns(keys, l.sources[Name])
+	matchParts(l, keys, rules)
 
 	l.CanMatch = rules.Match == Names[Email] && l.Columns[Email] >= 0
 	if _, key, isAttribute := strings.Cut(rules.Match, "."); isAttribute {
@@ -142,6 +144,26 @@ func matchAttributes(l *Layout, titles, keys []string, rules Rules) {
 			l.Types[column] = given.Type
 		}
 	}
+}
+
+// matchParts finds the columns that can complete the name. A name stays as it is if --map chooses it, if an editable
+// export has it, or if its system, unlike Django, defines the fields.
+func matchParts(l *Layout, keys []string, rules Rules) {
+	l.parts = nameParts{first: -1, last: -1}
+	_, isMapped := rules.Mapping[Name]
+	isOneColumn := l.Columns[Name] >= 0 && !strings.Contains(l.Guessed[Name], "+")
+	isDefined := l.System.Name != "" && !l.System.HasModels
+	if isMapped || !isOneColumn || l.Columns[Base] >= 0 || isDefined {
+		return
+	}
+
+	keys = slices.Clone(keys)
+	for i, isOmitted := range l.omitted {
+		if isOmitted {
+			keys[i] = ""
+		}
+	}
+	l.parts = findParts(keys, l.Columns[Name])
 }
 
 // matchSystem finds the columns that mean something in a system, besides those of the fields.

@@ -28,6 +28,7 @@ type Object struct {
 	IsNamed    bool // the record has a name or an email that is not null
 	LacksGroup bool // the group is missing, null or empty, and the rules have none to fill in
 
+	ShortName   string   // the name as it is written, if other columns have completed it
 	Foreign     string   // the record's id, if the user has a UUID in its place
 	BorrowsID   bool     // the record has no id, but that of another system
 	AssumesUTC  bool     // the time has no zone, and the rules give none
@@ -94,8 +95,20 @@ func Convert(record []members.Member, l *Layout, rules Rules, isRow bool) Object
 	}
 	user.Base = strings.TrimSpace(members.Text(user.Values[Base]))
 
-	if user.Values[Name].Kind() == '{' {
+	var named place // where the name was found, or its first part
+	if user.Filled[Name] {
+		named = l.sources[Name][chosen[Name]][0]
+	}
+	switch last := len(named.path) - 1; {
+	case user.Values[Name].Kind() == '{':
 		joinName(&user, l, rules)
+	case last >= 0 && named.column >= 0 && named.path[last] == Titles[Name] && !IsMapped(rules, Name):
+		parent := members.At(record[named.column].Value, named.path[:last]...)
+		completeNested(&user, members.Of([]byte(members.Text(parent))), Titles[Name])
+	default:
+		for _, column := range completeName(&user, record, l.parts) {
+			user.uses[column] = max(user.uses[column], copied)
+		}
 	}
 	mergesByID := rules.Merges && rules.Match == "" // scripts do that with columns such as first_name, to set attributes
 	for field := Name; field < Group; field++ {

@@ -131,4 +131,7 @@ func joinName(user *Object, l *Layout, rules Rules) {
 		user.Values[Name], user.uses[l.Columns[Name]] = members.Quote(strings.TrimSpace(name)), copied
 		user.Filled[Name] = !members.IsEmpty(user.Values[Name])
 	}
+	if len(columns) == 1 {
+		completeName(user, all, findParts(keys, columns[0]))
+	}
 }
