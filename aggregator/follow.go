@@ -16,6 +16,7 @@ type delivery struct {
 	batch    fold.Batch
 	caughtUp bool
 	err      error
+	purge    int // the latest one that had begun when the connection was opened
 
 	// The shards that the gateway has read, by whether the batch completes their events. For all other shards it is
 	// only a heartbeat.
@@ -25,12 +26,13 @@ type delivery struct {
 // follow delivers the feed from a position until ctx is canceled. It outlasts every failure of the gateway, because
 // during an outage the aggregator's memory may be the only place where users can be read.
 func follow(ctx context.Context, l loop, gateway httpapi.Client, at fold.Position) error {
-	owner := l.store.Owner
+	owner, purge := l.store.Owner, 0
 
 	for ctx.Err() == nil {
 		query := httpapi.FeedQuery{Since: at.Token, Follow: true, Partition: at.Partition.String(), OnGap: "copy",
 			Persist: true}
 
+	reading:
 		for batch, err := range httpapi.Follow(ctx, []httpapi.Client{gateway}, query) {
 			if batch.Notice != "" {
 				l.log.Log(ctx, levelOf(batch), "change feed: "+batch.Notice)
@@ -68,8 +70,15 @@ func follow(ctx context.Context, l loop, gateway httpapi.Client, at fold.Positio
 					owner = batch.Incarnation
 				}
 				d := deliveryOf(batch, at)
+				d.purge = purge
 				l.deliveries <- d
 				at = d.batch.Position
+			}
+
+			select {
+			case purge = <-l.purges:
+				break reading
+			default:
 			}
 		}
 	}

@@ -29,6 +29,7 @@ const (
 type loop struct {
 	deliveries chan delivery // closed to make the loop save and end
 	queries    chan query
+	purges     chan int // to the feed: the number of the latest purge, for which it must connect again
 	stopped    chan struct{}
 	store      snapshot.Store
 	certs      certs.Source // only for the routes
@@ -37,17 +38,17 @@ type loop struct {
 	log     *slog.Logger
 }
 
-// query is a request for a user or, if id is empty, for the aggregator's readiness.
+// query is a request for a user, for a purge or, if both ids are empty, for the aggregator's readiness.
 type query struct {
-	id    string
-	reply chan answer // buffered, so that the loop never blocks on it
+	id, purge string
+	reply     chan answer // buffered, so that the loop never blocks on it
 }
 
 // startLoop starts the goroutine that owns the state. The function that it returns stops the loop, and waits up to
 // stopTimeout for it to save the remaining changes. Nothing may be delivered after that.
 func startLoop(store snapshot.Store, state fold.State, m metrics, log *slog.Logger) (l loop, stop func()) {
 	l = loop{deliveries: make(chan delivery, 16), queries: make(chan query, 256), stopped: make(chan struct{}),
-		store: store, metrics: m, log: log}
+		purges: make(chan int, 1), store: store, metrics: m, log: log}
 	ctx, abandon := context.WithCancel(context.Background())
 	go runLoop(ctx, l, state)
 
@@ -69,15 +70,26 @@ func startLoop(store snapshot.Store, state fold.State, m metrics, log *slog.Logg
 func runLoop(ctx context.Context, l loop, state fold.State) {
 	current := status{started: time.Now(), contacts: map[int]contact{}}
 	flushes, reviews := time.Tick(flushInterval), time.Tick(reviewInterval)
+	purging := purges{byID: map[string]purge{}, caughtUp: map[int]int{}}
+	ownPurges := time.After(firstPurgeAfter)
 	retries := make(chan fold.Saved, 1)
 	setGauges(l.metrics, &state)
 
 	for deliveries := l.deliveries; (deliveries != nil || state.Saving) && ctx.Err() == nil; {
 		var input fold.Input = fold.Flush{}
+		var erasure []fold.Input
 
 		select {
 		case q := <-l.queries:
-			q.reply <- answerTo(q.id, &state, &current)
+			a := answerTo(q.id, &state, &current)
+			if q.purge != "" {
+				purging, a.purge = askPurge(l, purging, q.purge)
+			}
+			q.reply <- a
+			continue
+
+		case <-ownPurges:
+			purging, ownPurges = beginPurge(l, purging), time.After(purgeInterval)
 			continue
 
 		case <-reviews:
@@ -94,9 +106,10 @@ func runLoop(ctx context.Context, l loop, state fold.State) {
 				continue
 			}
 			input = d.batch
+			purging, erasure = noteCaughtUp(purging, d, l.store)
 
 		case r := <-l.store.Results:
-			current = noteResult(l, current, r)
+			current, purging = noteResult(l, current, r), noteErasure(purging, r)
 			if r.Err != nil {
 				time.AfterFunc(retryPause, func() { retries <- fold.Saved{Failed: r.Snapshot, WantsAll: r.WantsAll} })
 				continue
@@ -110,11 +123,13 @@ func runLoop(ctx context.Context, l loop, state fold.State) {
 			continue
 		}
 
-		next, due := fold.Step(state, input)
-		state = next
-		if due != nil {
-			l.store.Snapshots <- due
-			current.savingSince = time.Now()
+		for _, input := range append([]fold.Input{input}, erasure...) {
+			next, due := fold.Step(state, input)
+			state = next
+			if due != nil {
+				l.store.Snapshots <- due
+				current.savingSince = time.Now()
+			}
 		}
 		setGauges(l.metrics, &state)
 	}

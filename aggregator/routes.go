@@ -27,10 +27,11 @@ func monitoringRoutes(l loop) *http.ServeMux {
 	return mux
 }
 
-// allRoutes adds the users. hosts are from api.AllowedHosts.
+// allRoutes adds the users and purges. hosts are from api.AllowedHosts.
 func allRoutes(l loop, hosts []string) *http.ServeMux {
 	mux := monitoringRoutes(l)
 	mux.HandleFunc("GET /api/user/{id}", userHandler(l, hosts))
+	mux.HandleFunc("PUT /purge/{id}", purgeHandler(l, hosts))
 	mux.HandleFunc("GET /api/user", rejectList)
 	mux.HandleFunc("GET /api/user/{$}", rejectList)
 
@@ -50,8 +51,8 @@ func closeAfterBody(next http.Handler) http.Handler {
 
 // ask queries the loop, and sets the response headers from which a gateway learns this aggregator's partition, its
 // cluster, and whether the answer is stale. If the request is canceled before the loop replies, ask aborts the handler.
-func ask(l loop, w http.ResponseWriter, r *http.Request, id string) answer {
-	q := query{id, make(chan answer, 1)}
+func ask(l loop, w http.ResponseWriter, r *http.Request, q query) answer {
+	q.reply = make(chan answer, 1)
 
 	for queries := l.queries; ; queries = nil {
 		select {
@@ -75,11 +76,21 @@ func ask(l loop, w http.ResponseWriter, r *http.Request, id string) answer {
 	}
 }
 
+// rejectsHost responds to a request that may come from a web page, and reports whether it has.
+func rejectsHost(l loop, hosts []string, w http.ResponseWriter, r *http.Request) bool {
+	foreign := api.ForeignHost(r, hosts)
+	if foreign == "" || l.certs.On() {
+		return false
+	}
+	writeProblem(w, api.CodeForeignHost, api.ForeignHostDetail(foreign))
+
+	return true
+}
+
 // userHandler returns the handler of GET /api/user/{id}.
 func userHandler(l loop, hosts []string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if foreign := api.ForeignHost(r, hosts); foreign != "" && !l.certs.On() {
-			writeProblem(w, api.CodeForeignHost, api.ForeignHostDetail(foreign))
+		if rejectsHost(l, hosts, w, r) {
 			return
 		}
 
@@ -90,7 +101,7 @@ func userHandler(l loop, hosts []string) http.HandlerFunc {
 		}
 
 		id := r.PathValue("id")
-		a := ask(l, w, r, id)
+		a := ask(l, w, r, query{id: id})
 
 		switch a.result {
 		case fold.Found:
@@ -159,7 +170,7 @@ func writeProblem(w http.ResponseWriter, code, detail string) {
 // aggregator that is not ready.
 func readinessHandler(l loop) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		readiness := ask(l, w, r, "").readiness
+		readiness := ask(l, w, r, query{}).readiness
 		readiness.Expires = certs.Expiries(l.certs, nil)
 		if !readiness.Ready {
 			w.WriteHeader(http.StatusServiceUnavailable)

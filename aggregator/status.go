@@ -38,6 +38,7 @@ type answer struct {
 	user      fold.User
 	result    fold.Result
 	readiness api.AggregatorReadiness
+	purge     api.NodePurge
 }
 
 func answerTo(id string, state *fold.State, s *status) answer {

@@ -39,10 +39,10 @@ const (
 // Help returns the details that kong prints for the command.
 func (purgeFlags) Help() string {
 	return "Removes deleted users, and earlier values of changed ones, from the files of all nodes that are in the " +
-		"cluster. It waits for the result, usually for 20 s or more, and reports on each node. Exit code: 0 all " +
-		"nodes purged, 1 a node is not purged, 2 all nodes purged, but the data may remain in retained events or in " +
-		"the listed paths, such as set-aside stores and dropped copies that are still needed, 3 the gateway cannot " +
-		"be queried."
+		"cluster, and from the gateway's aggregators. It waits for the result, usually for 20 s or more, and reports " +
+		"on each. Exit code: 0 all are purged, 1 a node is not purged, 2 all nodes purged, but the data may remain in " +
+		"an aggregator, in retained events or in the listed paths, such as set-aside stores and dropped copies that " +
+		"are still needed, 3 the gateway cannot be queried."
 }
 
 // Run runs "tandem purge".
@@ -68,7 +68,7 @@ func (flags purgeFlags) Run(std command.Streams) error {
 	return command.Exit(purgeExitCode(result), nil)
 }
 
-// awaitPurge starts a purge and polls it until no node is working on it, or the time is up.
+// awaitPurge starts a purge and polls it until no node or aggregator is working on it, or the time is up.
 func awaitPurge(gateway httpapi.Client, flags purgeFlags, log io.Writer) (api.ClusterPurge, error) {
 	id := uuid.NewString()
 	deadline := time.Now().Add(flags.Wait)
@@ -86,10 +86,12 @@ func awaitPurge(gateway httpapi.Client, flags purgeFlags, log io.Writer) (api.Cl
 		}
 
 		failures = 0
-		known = mergePurge(known, latest, log)
+		latest.Nodes = mergePurge(known.Nodes, latest.Nodes, log)
+		latest.Aggregators = mergePurge(known.Aggregators, latest.Aggregators, log)
+		known = latest
 
 		isRunning := func(n api.NodePurge) bool { return n.State == space.PurgeRunning }
-		if !slices.ContainsFunc(known.Nodes, isRunning) || !time.Now().Before(deadline) {
+		if !slices.ContainsFunc(slices.Concat(known.Nodes, known.Aggregators), isRunning) || !time.Now().Before(deadline) {
 			return known, nil
 		}
 	}
@@ -97,16 +99,16 @@ func awaitPurge(gateway httpapi.Client, flags purgeFlags, log io.Writer) (api.Cl
 
 // mergePurge returns the nodes' latest purge reports, and logs each node's progress if it has changed. A node that has
 // finished the purge still counts as purged, even if it has since stopped or forgotten the purge's id.
-func mergePurge(known, latest api.ClusterPurge, log io.Writer) api.ClusterPurge {
-	for i, now := range latest.Nodes {
+func mergePurge(known, latest []api.NodePurge, log io.Writer) []api.NodePurge {
+	for i, now := range latest {
 		before := api.NodePurge{}
-		if at := slices.IndexFunc(known.Nodes, func(n api.NodePurge) bool { return n.Name == now.Name }); at >= 0 {
-			before = known.Nodes[at]
+		if at := slices.IndexFunc(known, func(n api.NodePurge) bool { return n.Name == now.Name }); at >= 0 {
+			before = known[at]
 		}
 
 		switch {
 		case before.State == space.PurgeDone:
-			latest.Nodes[i] = before
+			latest[i] = before
 		case now.State == space.PurgeRunning && now.Detail != before.Detail:
 			fmt.Fprintf(log, "%s: %s\n", now.Name, printable(now.Detail))
 		}
@@ -121,8 +123,8 @@ func printPurge(out io.Writer, result api.ClusterPurge) {
 	fmt.Fprintln(table, "NODE\tSTATE\tDETAIL")
 
 	purged := 0
-	for _, n := range result.Nodes {
-		if n.State == space.PurgeDone {
+	for i, n := range slices.Concat(result.Nodes, result.Aggregators) {
+		if n.State == space.PurgeDone && i < len(result.Nodes) {
 			purged++
 		}
 
@@ -130,6 +132,9 @@ func printPurge(out io.Writer, result api.ClusterPurge) {
 		var details []string
 		if n.Detail != "" {
 			details = strings.Split(n.Detail, "; ")
+		}
+		if n.State != space.PurgeDone && i >= len(result.Nodes) {
+			details = append(details, "not covered, so it may have deleted users")
 		}
 		for _, place := range n.NotCovered {
 			details = append(details, "not covered, so it may have deleted users: "+place)
@@ -154,6 +159,11 @@ func purgeExitCode(result api.ClusterPurge) int {
 			return exitNotPurged
 		}
 		if len(n.NotCovered) > 0 {
+			code = exitNotCovered
+		}
+	}
+	for _, a := range result.Aggregators {
+		if a.State != space.PurgeDone || len(a.NotCovered) > 0 {
 			code = exitNotCovered
 		}
 	}

@@ -49,6 +49,10 @@ func purgeStates(a, b string) string {
 	return fmt.Sprintf(`{"nodes":[{"name":"db-0","state":%q},{"name":"db-1","state":%q,"detail":"why"}]}`, a, b)
 }
 
+func withAggregator(state string) string {
+	return `{"nodes":[{"name":"db-0","state":"purged"}],"aggregators":[{"name":"aggregator-0","state":` + state + `}]}`
+}
+
 func TestPurgeCommandOutcomes(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -63,6 +67,10 @@ func TestPurgeCommandOutcomes(t *testing.T) {
 		"a node fails":       {[]any{purgeStates("purged", "failed")}, []string{"-o", "json"}, 1, `"state":"failed"`},
 		"the time is up":     {[]any{purgeStates("purged", "running")}, []string{"--wait", "0s"}, 1, "1 of 2 nodes purged"},
 		"a set-aside store":  {[]any{`{"nodes":[{"name":"db-0","state":"purged","notCovered":["data/x"]}]}`}, nil, 2, "data/x\n\n1 of 1 nodes purged, except"},
+		"a slow aggregator":  {[]any{withAggregator(`"running"`), withAggregator(`"purged"`)}, nil, 0, "1 of 1 nodes purged\n"},
+		"a dead aggregator":  {[]any{withAggregator(`"unreachable"`)}, nil, 2, "aggregator-0  unreachable"},
+		"one that is behind": {[]any{withAggregator(`"running"`)}, []string{"--wait", "0s"}, 2, "aggregator-0  running"},
+		"a topic":            {[]any{withAggregator(`"purged","notCovered":["Users"]`)}, nil, 2, "deleted users: Users"},
 		"the wrong role":     {[]any{403}, nil, 3, "--token"},
 		"an earlier release": {[]any{404}, nil, 3, "404"},
 		"no gateway":         {[]any{"{}"}, nil, 3, "is not a gateway"},

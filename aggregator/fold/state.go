@@ -61,6 +61,7 @@ type State struct {
 	moved     bool         // Position has changed since the last snapshot
 	saveSoon  bool         // the next snapshot does not wait for saveEvery events
 	saveAll   bool         // the store requested that the next snapshot has all users
+	erase     Erase        // the one that the next snapshot is for, if any
 	Saving    bool         // Step has returned a snapshot, and has not yet received the Saved input for it
 }
 

@@ -21,7 +21,7 @@ type Event struct {
 	User User
 }
 
-// Input is a Batch, a Flush or a Saved.
+// Input is a Batch, a Flush, an Erase or a Saved.
 type Input interface{ isInput() }
 
 // Batch has the events between two checkpoints of the feed, and the position after them. Step applies both together, so
@@ -37,6 +37,12 @@ type Batch struct {
 // Flush requests a snapshot if anything has changed, without waiting for the usual number of events.
 type Flush struct{}
 
+// Erase requests a snapshot after which the store has no earlier values, as far as it can delete them.
+type Erase struct {
+	Purge    int  // not 0; the snapshot repeats it
+	WantsAll bool // see Saved
+}
+
 // Saved is the store's response to a Snapshot.
 type Saved struct {
 	Failed   *Snapshot // the snapshot that could not be stored; nil on success
@@ -45,6 +51,7 @@ type Saved struct {
 
 func (Batch) isInput() {}
 func (Flush) isInput() {}
+func (Erase) isInput() {}
 func (Saved) isInput() {}
 
 // Snapshot is what a store must save, atomically. It shares no maps with the State.
@@ -52,8 +59,9 @@ type Snapshot struct {
 	Position  Position
 	Digests   Digests      // of all users at Position; never nil
 	Changed   map[Key]User // the users that were written or deleted since the previous snapshot
-	All       Users        // all users if Saved.WantsAll requested them; otherwise nil
+	All       Users        // all users if they were requested; otherwise nil
 	LiveBytes int64        // see State.Bytes
+	Purge     int          // from the latest Erase since the previous snapshot, or 0
 }
 
 // Step applies an input, and returns a snapshot if one is due. It returns no further snapshot while one is being saved.
@@ -68,6 +76,9 @@ func Step(s State, input Input) (State, *Snapshot) {
 
 	case Flush:
 		s.saveSoon = s.saveSoon || s.moved || len(s.changed) > 0
+
+	case Erase:
+		s.erase, s.saveSoon = in, true
 
 	case Saved:
 		s.Saving = false
@@ -163,8 +174,9 @@ func advance(s State, to Position) State {
 }
 
 func takeSnapshot(s State) (State, *Snapshot) {
-	snapshot := &Snapshot{Position: s.Position, Digests: maps.Clone(s.digests), Changed: s.changed, LiveBytes: s.Bytes}
-	if s.saveAll {
+	snapshot := &Snapshot{Position: s.Position, Digests: maps.Clone(s.digests), Changed: s.changed, LiveBytes: s.Bytes,
+		Purge: s.erase.Purge}
+	if s.saveAll || s.erase.WantsAll {
 		snapshot.All = Users{}
 		for number, users := range s.Users {
 			snapshot.All[number] = maps.Clone(users)
@@ -174,7 +186,7 @@ func takeSnapshot(s State) (State, *Snapshot) {
 	s.changed = map[Key]User{}
 	s.events = 0
 	s.moved, s.saveSoon = false, false
-	s.saveAll = false
+	s.saveAll, s.erase = false, Erase{}
 	s.Saving = true
 
 	return s, snapshot

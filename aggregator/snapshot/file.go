@@ -101,19 +101,20 @@ func runFile(f logFile, snapshots <-chan *fold.Snapshot, results chan<- Result, 
 
 	for snapshot := range snapshots {
 		var err error
+		var remains string
 		if snapshot.All != nil {
 			f, err = rewrite(f, snapshot)
 		}
 		if err != nil {
 			log.Warn("cannot compact the snapshot file; appending to it instead", "error", err)
-			failedRewrite = time.Now()
+			failedRewrite, remains = time.Now(), fmt.Sprintf("%s, which cannot be rewritten: %v", f.path, err)
 		}
 		if snapshot.All == nil || err != nil {
 			f, err = appendChanged(f, snapshot)
 		}
 
 		isBloated := f.end > max(2*snapshot.LiveBytes, minRewriteBytes) && snapshot.All == nil
-		results <- Result{snapshot, err, isBloated && time.Since(failedRewrite) > rewritePause}
+		results <- Result{snapshot, err, isBloated && time.Since(failedRewrite) > rewritePause, remains}
 	}
 
 	_ = f.file.Close() // everything has been synced

@@ -29,14 +29,35 @@ func runTopic(ctx context.Context, t topic, snapshots <-chan *fold.Snapshot, res
 			t, err = produceSnapshot(ctx, t, users, markOf(snapshot))
 		}
 
+		var remains string
+		if err == nil && snapshot.Purge != 0 {
+			remains = findRemains(ctx, t)
+		}
+
 		// An unknown topic may have been created again, and other aggregators' records can hide that from the offsets.
 		mayHaveLost := errors.Is(err, kafka.ErrLost) || kafka.IsUnknownTopic(err)
 		wantsAll := mayHaveLost || (err != nil && snapshot.All != nil)
-		results <- Result{snapshot, err, wantsAll}
+		results <- Result{snapshot, err, wantsAll, remains}
 	}
 
 	kafka.Close(t.writer)
 	close(results)
+}
+
+// findRemains names the topic unless each user of the partition has only its latest record there. A client cannot
+// remove the others: Kafka deletes records from a compacted topic only by compacting it.
+func findRemains(ctx context.Context, t topic) string {
+	hasReplaced := false
+	_, err := readTopic(ctx, t, func(_ fold.Key, user fold.User) { hasReplaced = hasReplaced || user.JSON == "" })
+
+	switch {
+	case err != nil:
+		return fmt.Sprintf("the Kafka topic %s, which cannot be read: %v", t.wanted.Name, err)
+	case hasReplaced:
+		return fmt.Sprintf("the Kafka topic %s, until Kafka compacts it", t.wanted.Name)
+	}
+
+	return ""
 }
 
 // planRepair creates the topic again if it is gone. It returns the writes that make the topic equal a snapshot of all

@@ -35,7 +35,8 @@ func markOf(s *fold.Snapshot) mark { return mark{s.Position, s.Digests} }
 type Result struct {
 	Snapshot *fold.Snapshot
 	Err      error
-	WantsAll bool // see fold.Saved
+	WantsAll bool   // see fold.Saved
+	Remains  string // after a snapshot for a purge: what may still have earlier values, or ""
 }
 
 // newStore returns an empty store. Its channels never block, because one snapshot is in flight at most.

@@ -130,7 +130,8 @@ func OpenTopic(ctx context.Context, flags kafka.Flags, name string, partition fo
 	return store, nil
 }
 
-// readTopic calls put for each write and deletion of the partition's users, in order. It sets t.marks and t.end.
+// readTopic calls put for each write and deletion of the partition's users, in order. A write that replaces
+// another comes after a deletion of that one. It sets t.marks and t.end.
 func readTopic(ctx context.Context, t topic, put func(fold.Key, fold.User)) (topic, error) {
 	t.marks, t.end = map[fold.Partition]mark{}, 0
 	shards := map[string]int{} // each user's shard, by id, because a tombstone does not name its shard

@@ -1,11 +1,14 @@
 package e2e
 
 import (
+	"bytes"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -150,6 +153,7 @@ func TestAggregators(t *testing.T) {
 		{"the gateway forwards reads to the user's partition", checkForwarding},
 		{"no event is missed while all are down", checkOutageOfAll},
 		{"snapshots have only changed users, and are served before the replay", checkSnapshots},
+		{"a purge reaches the snapshots, or names the aggregator", checkAggregatorPurge},
 		{"reads succeed with one hung and one dead", checkHungAndDead},
 		{"users are read while both replicas are down", checkBothReplicasDown},
 	} {
@@ -258,6 +262,41 @@ func checkSnapshots(c *aggregated) {
 	c.awaitAggregators()
 	if got := c.metric("events_total", i); got != 5 {
 		c.t.Errorf("replayed %d events, want the 5 after the snapshot", got)
+	}
+}
+
+func checkAggregatorPurge(c *aggregated) {
+	const id = "user-to-erase"
+	i := partitionOf(id)
+	isSaved := func() bool {
+		files, _ := filepath.Glob(filepath.Join(c.plan.Dir, "*", "users.snapshot*"))
+		return slices.ContainsFunc(files, func(file string) bool {
+			saved, _ := os.ReadFile(file)
+			return bytes.Contains(saved, []byte(id))
+		})
+	}
+	purge := func(name string) (progress api.ClusterPurge) {
+		c.poll("the aggregators finish", func() bool {
+			succeed(c.t, json.Unmarshal([]byte(c.eventually(200, "PUT", "/purge/"+name, "").body), &progress))
+			return !slices.ContainsFunc(progress.Aggregators, func(a api.NodePurge) bool { return a.State == "running" })
+		})
+		return progress
+	}
+
+	c.write(201, "POST", id, 0)
+	c.poll("the aggregator has the user", func() bool { return c.direct(i, "/api/user/"+id).status == 200 })
+	c.stop(firstAggregator + i)
+	c.write(204, "DELETE", id, 0)
+	if got := purge("first").Aggregators[i]; got.State != "unreachable" || !isSaved() {
+		c.t.Errorf("got %+v, want an unreachable aggregator whose snapshot has the user", got)
+	}
+
+	c.relaunch(firstAggregator + i)
+	c.awaitAggregators()
+	for _, got := range purge("first").Aggregators {
+		if got.State != "purged" || got.NotCovered != nil || isSaved() {
+			c.t.Errorf("got %+v, want it purged, and the user in no snapshot", got)
+		}
 	}
 }
 

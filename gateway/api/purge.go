@@ -2,10 +2,11 @@ package api
 
 // ClusterPurge is the response to PUT /purge/{id}.
 type ClusterPurge struct {
-	Nodes []NodePurge `json:"nodes"`
+	Nodes       []NodePurge `json:"nodes"`
+	Aggregators []NodePurge `json:"aggregators,omitempty"` // those in the gateway's --aggregators
 }
 
-// NodePurge is the progress of a purge on one node.
+// NodePurge is the progress of a purge on one node or aggregator.
 type NodePurge struct {
 	Name       string   `json:"name"`
 	State      string   `json:"state"` // as the node reports it, or "unreachable"

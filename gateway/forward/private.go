@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"net/http"
 	"slices"
 	"sync"
 
@@ -26,7 +27,8 @@ func Lagging(pool Pool, private shard.Private) []string {
 	var probing sync.WaitGroup
 	for i := range pool {
 		probing.Go(func() {
-			if reply, err := get(&pool[i], "/readyz", probeTimeout); err != nil || !Hides(reply, private) {
+			reply, err := send(&pool[i], http.MethodGet, "/readyz", probeTimeout)
+			if err != nil || !Hides(reply, private) {
 				names[i] = pool[i].name
 			}
 		})

@@ -19,6 +19,9 @@ const MetaQuery = "include=meta"
 // errStarting means that the gateway or the aggregator does not know its cluster yet.
 var errStarting = errors.New("the gateway or the aggregator has not connected to the cluster yet")
 
+// errReadOnly means that an aggregator takes nothing but reads.
+var errReadOnly = errors.New("its release cannot purge; upgrade it")
+
 // mismatchError means that a server responds, but is not the aggregator that belongs at its place in --aggregators.
 type mismatchError struct{ error }
 
@@ -59,7 +62,7 @@ func Read(a *Aggregator, id string, withMeta bool, timeout time.Duration) <-chan
 
 	replies := make(chan Reply, 1)
 	go func() {
-		reply, err := get(a, path, timeout)
+		reply, err := send(a, http.MethodGet, path, timeout)
 		<-a.slots
 		replies <- reply
 
@@ -74,13 +77,13 @@ func Read(a *Aggregator, id string, withMeta bool, timeout time.Duration) <-chan
 	return replies
 }
 
-// get sends a GET request to an aggregator. It accepts only a response from the expected partition of this cluster,
+// send sends a request to an aggregator. It accepts only a response from the expected partition of this cluster,
 // because a 404 from any other server would wrongly report the user as missing.
-func get(a *Aggregator, path string, timeout time.Duration) (Reply, error) {
+func send(a *Aggregator, method, path string, timeout time.Duration) (Reply, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+a.address+path, nil)
+	request, err := http.NewRequestWithContext(ctx, method, "http://"+a.address+path, nil)
 	if err != nil {
 		return Reply{}, err
 	}
@@ -104,6 +107,9 @@ func get(a *Aggregator, path string, timeout time.Duration) (Reply, error) {
 		return Reply{}, err
 	}
 
+	if response.StatusCode == http.StatusMethodNotAllowed && method != http.MethodGet {
+		return Reply{}, errReadOnly
+	}
 	if err := checkResponder(a, response, a.cluster()); err != nil {
 		return Reply{}, err
 	}

@@ -18,7 +18,7 @@ func TestAggregatorsNeedNotKnowTheirNames(t *testing.T) {
 
 	a := &Aggregator{address: server.Listener.Addr().String(), transport: NewTransport(certs.Source{}),
 		cluster: func() (cluster [16]byte) { return cluster }}
-	_, err := get(a, "/api/user/a", time.Minute)
+	_, err := send(a, "GET", "/api/user/a", time.Minute)
 	if len(requests) == 0 {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -33,7 +34,7 @@ func watch(a Aggregator, up, stale prometheus.Gauge, log *slog.Logger) {
 	var warnedOf string
 
 	for {
-		reply, err := get(&a, "/readyz", probeTimeout)
+		reply, err := send(&a, http.MethodGet, "/readyz", probeTimeout)
 		var readiness api.AggregatorReadiness
 		_ = json.Unmarshal(reply.Body, &readiness) // the headers decide; the body is only for operators
 		a.expires.Store(&readiness.Expires)

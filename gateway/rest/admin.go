@@ -3,6 +3,7 @@ package rest
 import (
 	"tandem/gateway/admin"
 	"tandem/gateway/api"
+	"tandem/gateway/forward"
 	"tandem/shard/space"
 	"tandem/wire/textapi"
 )
@@ -50,5 +51,8 @@ func servePurge(service *Service, c *call) response {
 		return problem(api.CodeInvalidParameter, err.Error())
 	}
 
-	return jsonResponse(admin.Purge(clusterOf(service), c.pathID))
+	progress := admin.Purge(clusterOf(service), c.pathID)
+	progress.Aggregators = forward.Purge(service.Aggregators, c.pathID)
+
+	return jsonResponse(progress)
 }
