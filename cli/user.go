@@ -31,7 +31,7 @@ type userCommands struct {
 	httpapi.Flags
 	outputFlags
 	Meta    bool `help:"Also show when each user was created and last updated." env:"-"`
-	Private bool `help:"Show the private attributes, and let --attributes null erase them. The token needs the permission private." env:"-"`
+	Private bool `help:"Show the private attributes. The token needs the permission private." env:"-"`
 
 	Get    getFlags    `cmd:"" help:"Show a user, its attributes and its ETag."`
 	Create createFlags `cmd:"" help:"Create a user."`
@@ -205,7 +205,7 @@ type updateFlags struct {
 	Name       *exactText `help:"New name." placeholder:"NAME" env:"-"`
 	Email      *exactText `help:"New email address." placeholder:"EMAIL" env:"-"`
 	Group      *decimal   `help:"New group." placeholder:"N" env:"-"`
-	Attributes jsonObject `help:"JSON object to merge into the attributes. A key with the value null is removed; null alone removes all public ones, and with --private also the private ones." placeholder:"JSON" env:"-"`
+	Attributes jsonObject `help:"JSON object to merge into the attributes. A key with the value null is removed." placeholder:"JSON" env:"-"`
 }
 
 // dottedKey matches a key that looks like a path, unlike the URLs that some systems use as keys.
@@ -230,10 +230,11 @@ func (flags updateFlags) Run(std command.Streams, parsed *kong.Context, user *us
 		return errors.New("nothing to change: give --name, --email, --group or --attributes")
 	}
 
-	warnOfAttributes(parsed, flags.Attributes, std.Log)
-	if user.Private && flags.Attributes == attributes.RemoveAll {
-		fmt.Fprintln(std.Log, "warning: with --private, --attributes null also erases the private attributes")
+	if flags.Attributes == attributes.RemoveAll { // jq prints that for a missing field
+		return errors.New(`--attributes: null is not allowed; name the keys to remove, as in '{"role":null}'`)
 	}
+
+	warnOfAttributes(parsed, flags.Attributes, std.Log)
 
 	change := httpapi.Fields{Name: (*string)(flags.Name), Email: (*string)(flags.Email), Group: (*int64)(flags.Group),
 		Attributes: flags.Attributes.value()}

@@ -239,12 +239,16 @@ func TestUserAttributesAndTimes(t *testing.T) {
 		{"list", "GROUP\n"},
 		{"list -o json --meta", `"created":"`},
 		{"get a --meta -o json", `"updated":"`},
-		{"update a --attributes null --meta", "UPDATED\n"},
+		{`update a --attributes {"z":null,"b":null} --meta`, "UPDATED\n"},
 		{"get a", "ETAG\n"},
 	} {
 		if code, out, log := runUser(url, strings.Fields(step.args)...); code != 0 || !strings.Contains(out, step.want) {
 			t.Errorf("%s: exit code %d, want %q:\n%s%s", step.args, code, step.want, out, log)
 		}
+	}
+
+	if code, _, log := runUser(url, "update", "a", "--attributes", "null"); code == 0 || !strings.Contains(log, "name the keys") {
+		t.Errorf("null for the attributes: exit code %d: %s", code, log)
 	}
 
 	for _, text := range []string{"", "role=admin", "[]", `{"a":1,"a":2}`, `{"a":1} x`, "{\"a\":\"\xff\"}"} {

@@ -91,7 +91,7 @@ func TestOrdinaryCleanUpsAndTheirRepeatsAreNotStopped(t *testing.T) {
 		`$quota>1073741824`:                              "",
 		`$ms:*`:                                          `{"ms":null}`,
 		`NOT $off="none"`:                                `{"off":null}`,
-		`$plan="trial"`:                                  `null`,
+		`$plan="trial"`:                                  `{"plan":null}`,
 		`$plan!="banned"`:                                "",
 		`$plan!="pre"`:                                   "",
 		`$plan!="retrial"`:                               "",

@@ -26,13 +26,12 @@ const sampleUsers = 10
 
 // bulkJob is what an update or delete by filter needs to find, check and show its matches.
 type bulkJob struct {
-	filter        string
-	conditions    []api.Condition // of the filter
-	write         bulkWrite
-	erasesPrivate bool              // if the write removes all attributes
-	columns       []api.Column      // of the sample
-	check         filtercheck.Check // empty if the filter is trusted
-	private       []string          // set by saveMatches
+	filter     string
+	conditions []api.Condition // of the filter
+	write      bulkWrite
+	columns    []api.Column      // of the sample
+	check      filtercheck.Check // empty if the filter is trusted
+	private    []string          // set by saveMatches
 }
 
 // expectedKeys returns the attributes of a filter that somebody should have, because the change does not introduce
@@ -216,9 +215,6 @@ func applyChange(user api.User, job *bulkJob) api.User {
 	user.Email = *cmp.Or(change.Email, &user.Email)
 	user.Group = *cmp.Or(change.Group, &user.Group)
 	user.Attributes = []byte(attributes.Merge(current, string(change.Attributes)))
-	if string(change.Attributes) == attributes.RemoveAll && !job.erasesPrivate {
-		user.Attributes = []byte(attributes.Keep("", current, job.private))
-	}
 
 	return user
 }

@@ -23,7 +23,7 @@ func sampleColumns(conditions []api.Condition, change httpapi.Fields, times bool
 		named = append(named, api.Column{Name: api.AttributePrefix + key, Keys: []string{key}})
 	}
 
-	columns := userColumns("", times, string(change.Attributes) == attributes.RemoveAll)
+	columns := userColumns("", times, false)
 	for _, column := range named {
 		isSame := func(other api.Column) bool {
 			return slices.Equal(other.Keys, column.Keys) && (column.Keys != nil || other.Name == column.Name)

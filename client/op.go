@@ -25,8 +25,8 @@ type Patch struct {
 	// decimals, so that they sort rightly.
 	AttributeMap map[string]any
 
-	// Attributes is the same as a JSON merge patch (RFC 7396); a patch takes only one of the two. The JSON null removes
-	// all attributes, and json.Marshal returns it for a nil map or pointer, so prefer AttributeMap.
+	// Attributes is the same as a JSON merge patch (RFC 7396); a patch takes only one of the two. The JSON null, which
+	// json.Marshal returns for a nil map, fails with ErrInvalid. To remove all attributes, use [Client.Replace].
 	Attributes json.RawMessage
 }
 
@@ -153,7 +153,7 @@ func newOp(op Op, rawAttributes []byte, conditions []Precondition) Op {
 			bad = append(bad, api.FieldError{Field: fault.Place, Detail: fault.Reason})
 		}
 	}
-	op.fields, bad = api.PrepareWrite(op.kind, &op.record, op.fields, bad)
+	op.fields, bad = api.PrepareWrite(op.kind, &op.record, op.fields, false, bad)
 	op.err = invalidFields(bad...)
 
 	if len(conditions) > 0 {

@@ -295,9 +295,8 @@ func clientPatchesWithAMap(t *testing.T, c *client.Client) {
 	both := client.Patch{AttributeMap: map[string]any{"a": 1}, Attributes: []byte(`{}`)}
 	wantClass(t, errOf(c.Update(ctx, user.ID, both)), client.ErrInvalid, "")
 
-	if cleared, err := c.Update(ctx, user.ID, client.Patch{Attributes: []byte("null")}); cleared.Attributes != nil {
-		t.Errorf("null leaves %s, %v", cleared.Attributes, err)
-	}
+	null := client.Patch{Attributes: []byte("null")} // as json.Marshal encodes a nil map
+	wantClass(t, errOf(c.Update(ctx, user.ID, null)), client.ErrInvalid, "attributes")
 }
 
 func clientRefusesToMissArrays(t *testing.T, c *client.Client) {

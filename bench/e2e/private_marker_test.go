@@ -241,6 +241,9 @@ func checkPrivateRequests(c *testCluster, address string) {
 	write := func(method, path, attributes string) probe {
 		return probe{method, path, "application/json", `{"name":"Ada","email":"e","group":7,"attributes":` + attributes + `}`}
 	}
+	removeAll := func(query string) probe {
+		return probe{"PATCH", markedPath + query, "application/merge-patch+json", `{"attributes":null}`}
+	}
 	replace := func(query, attributes string) probe {
 		return probe{"POST", "/api/user/batch" + query, "application/x-ndjson",
 			`{"op":"replace","user":{"id":"` + markedID + `","name":"","email":"","group":7,"attributes":` + attributes + `}}`}
@@ -271,11 +274,12 @@ func checkPrivateRequests(c *testCluster, address string) {
 		{"write+private", write("PATCH", markedPath, `{"pin":["`+marker+`"]}`), 422, false},
 		{"write+private", write("PATCH", markedPath, `{"pin":"`+marker+`\q"}`), 400, false},
 		{"write+private", write("PATCH", markedPath, pin), 200, false},
-		{"write", write("PUT", markedPath, "null"), 200, false},
+		{"write+private", write("PUT", markedPath+"?include=private", "null"), 422, false},
+		{"write", removeAll(""), 200, false},
 		{"write", replace("", `{"a":1}`), 200, false},
 		{"admin", replace("", "null"), 200, false},
 		{"admin", replace("?include=private", `{"a":1}`), 200, true},
-		{"write+private", write("PATCH", markedPath+"?include=private", "null"), 200, true},
+		{"write+private", removeAll("?include=private"), 200, true},
 	} {
 		status, text := step.send(c, address, step.role)
 		if _, line, isBatch := strings.Cut(text, "\n"+`{"status":`); isBatch {

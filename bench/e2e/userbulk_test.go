@@ -24,14 +24,12 @@ func TestCommandsChangeUsersByFilter(t *testing.T) {
 
 		{`update --yes --filter=group=1 --attributes={"customer":null} -o json`, 0, "3 updated"},
 		{`update --yes --filter=group=1 --attributes={"customer":null}`, 0, "nothing to update"},
-		{"update --yes --filter=group=2 --attributes=null", 0, "3 updated"},
-		{"update --yes --filter=group=2 --attributes=null", 0, "nothing to update"},
-		{"update --yes --filter=group=2(attributes.customer:*) --attributes=null", 0, "nothing to update"},
+		{"update --yes --filter=group=2 --attributes=null --private", 1, "null is not allowed"},
 		{"delete --yes --filter=attributes.customer!=7", 1, "attributes.customer is a text"},
 		{"delete --dry-run --filter=attributes.customer!=7 --private -o json", 0, "(private)"},
 		{"update --yes --filter=-attributes.customer:* --name=Guest", 0, "3 updated"},
 		{"count --filter=attributes.customer:*", 0, "9\n"},
-		{"update --yes --filter=group=2 --attributes=null --private", 0, "also erases the private"},
+		{`update --yes --filter=group=2 --attributes={"customer":null}`, 0, "3 updated"},
 		{"delete --yes --filter=attributes.customer:*", 0, "6 deleted"},
 	} {
 		command := c.tandemCommand(strings.Fields("user " + step.args)...)

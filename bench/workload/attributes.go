@@ -41,7 +41,7 @@ func AddedBytes(w Workload) int {
 var patchedKeys = [...]string{`{"a":%s}`, `{"deep":{"b":%s}}`, `{"deep":{"c":%s}}`}
 
 // Patches returns the updates that an OpPatch consists of. Each sets a different key to a unique value, or removes it.
-// Rarely, one removes all attributes instead.
+// Rarely, one removes all of these keys instead.
 func Patches(op Operation) (updates [len(patchedKeys)]Operation) {
 	for i, format := range patchedKeys {
 		update := op
@@ -49,7 +49,7 @@ func Patches(op Operation) (updates [len(patchedKeys)]Operation) {
 
 		switch roll := hash(op.Number*golden64+uint64(i)) % 32; {
 		case roll == 0:
-			update.User.Attributes = attributes.RemoveAll
+			update.User.Attributes = `{"a":null,"deep":null}`
 		case roll < 8:
 			update.User.Attributes = fmt.Sprintf(format, "null")
 		default:

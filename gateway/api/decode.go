@@ -37,6 +37,9 @@ var TooLongDetail = fmt.Sprintf("expected at most %d bytes of UTF-8 in name and 
 // InactiveDetail is the error for attributes, or for the operation replace, until the cluster supports them.
 var InactiveDetail = fmt.Sprintf("needs protocol version %d, which is not active yet", capability.Attributes)
 
+const nullAttributesDetail = "null is not allowed; omit the attributes to keep them, or set single keys to null to " +
+	"remove those. A replace removes all, and so does null in a PATCH of the type application/merge-patch+json"
+
 // errJSON means that a body is not exactly one JSON value.
 var errJSON = errors.New("malformed JSON")
 
@@ -148,8 +151,14 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 
 // PrepareWrite gives a decoded user the attributes that its write frame needs, and returns the frame's fields. If the
 // user is certain to be too large, it adds that to badFields. The size after a merge is known only to the leader.
-func PrepareWrite(op wire.Op, user *wire.Record, present uint8, badFields []FieldError) (uint8, []FieldError) {
+//
+// Many libraries encode an unset map as null, so that removes all attributes only in a declared merge patch.
+func PrepareWrite(op wire.Op, user *wire.Record, present uint8, isMergePatch bool, badFields []FieldError) (
+	uint8, []FieldError) {
 	if op == wire.Update {
+		if user.Attributes == attributes.RemoveAll && !isMergePatch {
+			badFields = append(badFields, FieldError{Field: "attributes", Detail: nullAttributesDetail})
+		}
 		if user.Attributes == attributes.KeepAll {
 			user.Attributes = ""
 			present &^= wire.HasAttributes

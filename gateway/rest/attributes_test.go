@@ -139,7 +139,7 @@ func TestUpdatesMergeAttributes(t *testing.T) {
 		if e[2] == "null" || e[2] == "{}" {
 			e[2] = ""
 		}
-		if e[0][0] == '{' && (e[1][0] == '{' || e[1] == "null") {
+		if e[0][0] == '{' && e[1][0] == '{' {
 			cases = append(cases, e)
 		}
 	}
@@ -156,6 +156,23 @@ func TestUpdatesMergeAttributes(t *testing.T) {
 			r.mustHave(id, c[2])
 		}
 	}
+}
+
+func TestNullRemovesAllAttributesOnlyInADeclaredMergePatch(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+	r.Must(201, "POST", "/api/user", withAttributes("a", `{"plan":"pro"}`))
+
+	const update = `{"id":"a","name":"n","attributes":null}`
+	r.Must(422, "PUT", "/api/user", update)
+	r.Must(422, "PUT", "/api/user/a", update)
+	r.Must(422, "PATCH", "/api/user/a", update)
+	r.Must(422, "PATCH", "/api/user/a", update, "Content-Type", "application/json")
+	r.mustLine(422, lineOf("update", update), "attributes")
+	r.mustHave("a", `{"plan":"pro"}`)
+
+	r.Must(200, "PATCH", "/api/user/a", update, "Content-Type", "Application/Merge-Patch+JSON; charset=utf-8")
+	r.mustHave("a", "")
 }
 
 // nestedTo returns attributes of the given depth. All levels but the first are written with open and end.

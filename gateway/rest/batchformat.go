@@ -93,7 +93,7 @@ func parseLineUser(decoder *api.UserDecoder, parsed *lineJSON, w *userWrite) (la
 		badFields = append(badFields, api.FieldError{Field: "user", Detail: "a delete takes only the id"})
 	}
 	w.user = user
-	w.fields, badFields = api.PrepareWrite(w.kind.op, &w.user, present, badFields)
+	w.fields, badFields = api.PrepareWrite(w.kind.op, &w.user, present, false, badFields)
 	if parsed.Created != nil {
 		w.fields |= wire.HasCreated
 		w.user.Created, badFields = parseCreated(w.kind.op, parsed.Created, badFields)

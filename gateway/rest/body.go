@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -117,6 +118,12 @@ func checkBodyHeaders(limits bodyLimits, r *http.Request) (code, detail string) 
 	}
 
 	return "", ""
+}
+
+// declaresMergePatch reports whether the Content-Type of a request that has passed checkBodyHeaders is mergePatchType.
+func declaresMergePatch(r *http.Request) bool {
+	mediaType, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
+	return strings.EqualFold(strings.TrimSpace(mediaType), mergePatchType)
 }
 
 // bodyProblem rejects a request whose body has not been read to its end.
