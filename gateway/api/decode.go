@@ -31,6 +31,10 @@ var userFields = [...]struct {
 	bit  uint8
 }{{"id", HasID}, {"name", wire.HasName}, {"email", wire.HasEmail}, {"group", wire.HasGroup}}
 
+// maxSurplusErrors limits how many unknown or repeated fields of a user are reported. Each error is many times as large
+// as its field, and a batch keeps those of all its lines, in the space that it has reserved for their results.
+const maxSurplusErrors = 3
+
 // TooLongDetail is the error for a name and an email that together exceed the limit.
 var TooLongDetail = fmt.Sprintf("expected at most %d bytes of UTF-8 in name and email together", shard.MaxText)
 
@@ -50,7 +54,9 @@ type UserDecoder struct {
 }
 
 // DecodeUser decodes a user from a JSON body. It returns the set of fields that are present, and an entry for every
-// field that is invalid, or required but missing. It returns an error, with the byte offset, only for malformed JSON.
+// field that is invalid, or required but missing, and for the first few that are unknown or repeated. It returns an
+// error, with the byte offset, only for malformed JSON.
+//
 // The attributes are in normal form, and may be a patch. A meta is ignored.
 func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 	user wire.Record, present uint8, bad []FieldError, err error) {
@@ -71,6 +77,7 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 
 	// Decode its members. An invalid one does not end the loop, so that the client learns of all its mistakes at once.
 	var nameBuffer [32]byte
+	surplus := 0 // the members that are unknown or repeated
 	for isObject && dec.PeekKind() == '"' {
 		quoted, err := dec.ReadValue()
 		if err != nil {
@@ -88,6 +95,12 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 
 		var detail string
 		bit := fieldBit(name)
+		if bit == 0 || present&bit != 0 {
+			surplus++
+			if surplus > maxSurplusErrors {
+				continue
+			}
+		}
 		switch {
 		case bit == 0:
 			detail = "unknown field; the application's own data belongs in attributes"

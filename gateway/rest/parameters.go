@@ -17,6 +17,7 @@ func parseQuery(raw string, known []string) (values url.Values, bad []api.FieldE
 		return nil, nil, newProblem(api.CodeInvalidParameter, "malformed query: "+err.Error())
 	}
 
+	unknown := "" // one text for all, because there can be thousands
 	for name, given := range values {
 		listed := name // the name as in known, where attributes.* stands for every attribute
 		if strings.HasPrefix(name, api.AttributePrefix) {
@@ -29,7 +30,10 @@ func parseQuery(raw string, known []string) (values url.Values, bad []api.FieldE
 		case len(known) == 0:
 			detail = "unknown parameter; this resource takes none"
 		case !slices.Contains(known, listed):
-			detail = fmt.Sprintf("unknown parameter; expected one of %v", known)
+			if unknown == "" {
+				unknown = fmt.Sprintf("unknown parameter; expected one of %v", known)
+			}
+			detail = unknown
 		case len(given) > 1 && !mayRepeat:
 			detail = "repeated parameter"
 		default:
