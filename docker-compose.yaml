@@ -11,6 +11,8 @@
 #   TANDEM_HEAL_AFTER           30m     when a dead node's replicas are rebuilt on the others, or never
 #   TANDEM_TOKENS                       path of a token file, such as ./tokens; the gateway then requires tokens
 #   TANDEM_TOKEN                        the token that commands in the containers send; see docs/compose.md
+#   TANDEM_BACKUPS                      host directory for the backups, by default ./_backups; they are in a
+#                                       subdirectory that is named after the gateway's container
 #   TANDEM_PROMETHEUS_PORT      9090    host port in the observability profile
 #   TANDEM_GRAFANA_PORT         3000    host port in the observability profile
 #   TANDEM_MONITOR_TOKEN_FILE           path of a file with a monitor token for Prometheus, if the gateway needs one
@@ -45,6 +47,9 @@ x-settings: &settings
   TANDEM_CLUSTER: ${TANDEM_CLUSTER:-tandem}
   TANDEM_SHARDS: ${TANDEM_SHARDS:-24}
   TANDEM_INSECURE_LISTEN: "true" # only this project's containers and the published ports reach a container
+
+# Not a volume, which "docker compose down -v" would delete together with the users. Go's tools skip a name with "_".
+x-backups: &backups ${TANDEM_BACKUPS:-./_backups}/${TANDEM_PREFIX:-}gateway:/backups:z
 
 x-build-args: &build-args
   COMMIT: ${COMMIT:-}
@@ -117,9 +122,10 @@ services:
       dockerfile: Dockerfile.gateway
       args: *build-args
     depends_on:
-      - db-0
-      - db-1
-      - db-2
+      db-0: {condition: service_started}
+      db-1: {condition: service_started}
+      db-2: {condition: service_started}
+      backups: {condition: service_completed_successfully}
     ports:
       - "${TANDEM_HTTP_ADDRESS:-127.0.0.1}:${TANDEM_HTTP_PORT:-8080}:8080"
     environment:
@@ -133,7 +139,7 @@ services:
       TANDEM_TOKENS: ${TANDEM_TOKENS:-}
       TANDEM_TOKEN: ${TANDEM_TOKEN:-} # for "docker compose exec gateway tandem"
     volumes:
-      - backups:/backups # docker compose exec gateway tandem backup /backups/NAME
+      - *backups # docker compose exec gateway tandem backup /backups/NAME
       # The token file has the same path as on the host, relative to the working directory /, so that one variable both
       # names it and turns tokens on. docker-compose 1.29 has no ${VARIABLE:+text}.
       - type: bind
@@ -146,6 +152,26 @@ services:
       timeout: 10s
       retries: 5
       start_period: 30s
+
+  # The engine creates the backups' directory for root. This gives it to the gateway's user, and exits. If the file
+  # system refuses that, the cluster still starts.
+  backups:
+    <<: *container
+    image: tandem-db
+    pull_policy: never
+    restart: "no"
+    depends_on:
+      - db-0 # only because db-0 builds the image
+    user: "0:0"
+    cap_add:
+      - CHOWN
+      - FOWNER
+    network_mode: none
+    entrypoint: ["sh", "-c", "install -d -o 10001 -g 10001 -m 700 /backups || true"]
+    tmpfs:
+      - /var/lib/tandem # instead of the image's anonymous volume
+    volumes:
+      - *backups
 
   # docker compose --profile load run load [bench arguments]
   load:
@@ -292,7 +318,6 @@ services:
       - aggregator-2:/snapshots
 
 volumes:
-  backups:
   results:
   prometheus:
   grafana:

@@ -113,13 +113,19 @@ func composeTutorial(t *testing.T, root string, port int) string {
 	for _, service := range []string{"gateway", "db-0", "db-1", "db-2", "db-3"} {
 		override += fmt.Sprintf("  %s: {environment: [%s]}\n", service, strings.Join(noFailover, ", "))
 	}
-	path := filepath.Join(t.TempDir(), "no-failover.yaml")
+	dir := t.TempDir()
+	path := filepath.Join(dir, "no-failover.yaml")
 	if err := os.WriteFile(path, []byte(override), 0o600); err != nil {
 		t.Fatal(err)
 	}
 
+	t.Cleanup(func() { // the backups belong to the containers' user
+		succeed(t, exec.Command("docker", "run", "--rm", "--user=0", "-v", dir+":/work", "--entrypoint=rm", "tandem-db",
+			"-rf", "/work/backups").Run())
+	})
+
 	return fmt.Sprintf(`cd %q
 		export COMPOSE_PROJECT_NAME=tandem-tutorial-test TANDEM_PREFIX=tutorial-test- TANDEM_HTTP_PORT=%d
-		export COMPOSE_FILE=docker-compose.yaml:%q
-		trap '%s --profile grow down -v --timeout 0' EXIT`, root, port+4, path, *tutorialCompose)
+		export COMPOSE_FILE=docker-compose.yaml:%q TANDEM_BACKUPS=%q
+		trap '%s --profile grow down -v --timeout 0' EXIT`, root, port+4, path, dir+"/backups", *tutorialCompose)
 }

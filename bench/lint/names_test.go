@@ -42,7 +42,8 @@ func sources(t *testing.T, fset *token.FileSet) ([]sourceFile, map[string]bool) 
 	t.Helper()
 	files, names := []sourceFile{}, map[string]bool{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if path == filepath.Join(root, "bin") { // make build-release puts the sources of releases there
+		// make build-release puts the sources of releases in bin, and compose's backups belong to another user.
+		if path == filepath.Join(root, "bin") || path == filepath.Join(root, "_backups") {
 			return fs.SkipDir
 		}
 		if err != nil || !strings.HasSuffix(path, ".go") {

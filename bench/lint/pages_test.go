@@ -24,8 +24,8 @@ var (
 	pageMention = regexp.MustCompile(`\b(?:docs/[\w/-]+|ARCHITECTURE|CHANGELOG|CONTRIBUTING|SECURITY)\.md(?:#[\w-]+)?`)
 )
 
-// unchecked lists what git and the Makefile create, and this file, whose examples are broken on purpose.
-var unchecked = []string{".git", "bin", "certs", "data", "results", "bench/lint/pages_test.go"}
+// unchecked lists what git, the Makefile and compose create, and this file, whose examples are broken on purpose.
+var unchecked = []string{".git", "_backups", "bin", "certs", "data", "results", "bench/lint/pages_test.go"}
 
 // readTree returns the content of each file by its path. Directories are included as empty files.
 func readTree(t *testing.T, dir fs.FS) map[string]string {

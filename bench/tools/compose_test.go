@@ -36,12 +36,18 @@ func TestComposeFilesLoad(t *testing.T) {
 	}
 }
 
-// checkComposeDefaults checks that a project opens no port to the network, and consents to nothing but its own ports.
+// checkComposeDefaults checks that a project opens no port to the network, consents to nothing but its own ports, and
+// keeps the backups where "down -v" leaves them.
 func checkComposeDefaults(t *testing.T, project *types.Project) {
 	for name, service := range project.Services {
 		for _, port := range service.Ports {
 			if port.HostIP != "127.0.0.1" {
 				t.Errorf("%s publishes port %d on %q", name, port.Target, port.HostIP)
+			}
+		}
+		for _, mount := range service.Volumes {
+			if mount.Target == "/backups" && mount.Type != types.VolumeTypeBind {
+				t.Errorf("%s has the backups in a %s", name, mount.Type)
 			}
 		}
 		if _, consents := service.Environment["TANDEM_INSECURE"]; consents {
