@@ -12,13 +12,13 @@ import (
 
 func TestAHelloFromAcrossARecovery(t *testing.T) {
 	for name, c := range map[string]struct {
-		role             string
-		recovered        uint64
-		accepted, leaves bool
+		role      string
+		recovered uint64
+		accepted  bool
 	}{
 		"an earlier node":    {role: shard.RoleNode},
 		"a recovered node":   {role: shard.RoleNode, recovered: 5, accepted: true},
-		"a later node":       {role: shard.RoleNode, recovered: 9, leaves: true},
+		"a later node":       {role: shard.RoleNode, recovered: 9},
 		"an earlier gateway": {role: shard.RoleGateway, accepted: true},
 		"a later client":     {role: shard.RoleClient, recovered: 9},
 	} {
@@ -35,8 +35,8 @@ func TestAHelloFromAcrossARecovery(t *testing.T) {
 		if accepted := rejection == nil; accepted != c.accepted {
 			t.Errorf("%s: accepted: got %v, want %v", name, accepted, c.accepted)
 		}
-		if leaves := len(w.Fatal) > 0; leaves != c.leaves {
-			t.Errorf("%s: this node is left out: got %v, want %v", name, leaves, c.leaves)
+		if len(w.Fatal) > 0 {
+			t.Errorf("%s: a mere call has left this node out", name)
 		}
 		if adopted := w.Roster.Load().Revision > 0; adopted != (c.recovered == 5) {
 			t.Errorf("%s: its roster was adopted: %v", name, adopted)
