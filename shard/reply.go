@@ -13,6 +13,8 @@ type Reply struct {
 	Touched int    // how many nodes took part in serving the request
 	Users   uint64 // for a count: the number of users in the shard
 
+	Reflects Position // for a count or a page: the last write that it may reflect
+
 	// Detail may say more about Field. For Unreserved, it lists all values that need a token. For an array, it has the
 	// index of the element that is Taken, or for NotString what is expected.
 	Detail string

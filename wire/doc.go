@@ -66,6 +66,7 @@
 // Version 9 adds the fields replaced, indexrevision, indexed and index, for indexes on any field.
 // Version 10 responds to that fetch with served instead, and adds its field at. It also adds sync to leaseping,
 // and the fields of a search of several shards. Version 11 adds echo, and two more bits of state.
+// Version 12 adds the position of a page.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
@@ -101,7 +102,7 @@
 //	8     count        -    gw → replica       shards
 //	9     counts       -    replica → gw       counts
 //	10    list         -    gw → replica       shard offset after limit
-//	11    page         crc  replica → gw       shard users more records
+//	11    page         crc  replica → gw       shard users more records lastepoch lsn
 //	12    ask          -    leader → backup    shard epoch stream
 //	13    position     -    backup → leader    shard epoch lsn lastepoch
 //	14    append       crc  leader → backup    shard epoch lsn applied entries befores replaced
@@ -154,7 +155,8 @@
 //	count        requests the user counts of shards
 //	counts       response to count
 //	list         requests a range of one shard's users
-//	page         response to list; further pages follow while more is true
+//	page         response to list; further pages follow while more is true. From version 12, the last page of a list
+//	             without a filter has a position in the log: that of the last write which the pages may reflect
 //	ask          starts a replication stream by asking where the backup's log ends
 //	position     response to ask: the end of the backup's log, all of which is stored
 //	append       log entries in LSN order, starting at lsn

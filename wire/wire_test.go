@@ -60,7 +60,7 @@ func samples() []*Message {
 		{Kind: Count, ID: 5, Set: []uint64{0, 7, 23}},
 		{Kind: Counts, ID: 5, Counts: []ShardCount{{0, 12}, {7, 1 << 33}}},
 		{Kind: List, ID: 6, Shard: 2, Offset: 100000, After: []byte("u\x01k"), Limit: 100},
-		{Kind: Page, ID: 6, Shard: 2, Users: 1000, More: true, Records: []Record{r, r}},
+		{Kind: Page, ID: 6, Shard: 2, Users: 1000, More: true, Records: []Record{r, r}, LastEpoch: 4, LSN: 3},
 		{Kind: Ask, Shard: 1, Epoch: 2, Stream: 3},
 		{Kind: Position, Shard: 1, Epoch: 2, LSN: 3, LastEpoch: 1},
 		{Kind: Append, Shard: 1, Epoch: 2, LSN: 3, Applied: 2,
@@ -131,6 +131,9 @@ func sentBy(version uint64, m Message) *Message {
 	}
 	if version < capability.FetchExpiry && m.Kind == Fetch {
 		m.At = 0
+	}
+	if version < capability.PagePositions && m.Kind == Page {
+		m.LastEpoch, m.LSN = 0, 0
 	}
 	if version < capability.SyncTimes {
 		m.Sync = 0

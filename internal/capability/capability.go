@@ -88,4 +88,6 @@ const (
 	SharedSearches = 10 // a Search by indexes can name several shards, which share one response
 
 	EchoFrame = 11 // the kind Echo
+
+	PagePositions = 12 // the position in the log that a Page reflects
 )

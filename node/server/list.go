@@ -62,6 +62,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 	}
 
 	var sent chan struct{} // closed once the previous page is written
+	var reflects shard.Position
 	for last == nil {
 		// Read a page, holding a slot of clients.Scans only while reading.
 		page := &wire.Message{Kind: wire.Page, ID: m.ID, Shard: m.Shard, Users: users}
@@ -84,7 +85,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 			last = reportFailedRead(node, replicas, m.ID, &scanned, shard.IndexFor(&filter), err,
 				walk.IsCorrupt(&scanned, err))
 		case confirmed != nil:
-			last = awaitConfirmation(m.ID, confirmed)
+			reflects, last = awaitConfirmation(m.ID, confirmed)
 			confirmed = nil
 		case sent != nil:
 			last = awaitSent(m.ID, sent, conn.Done)
@@ -96,6 +97,7 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 			sent = make(chan struct{})
 			bus.Deliver(conn, bus.Responses{Frames: encodePage(conn.Codec, page), Sent: sent})
 		default:
+			page.LastEpoch, page.LSN = reflects.Epoch, reflects.LSN
 			last = page
 		}
 	}
@@ -138,9 +140,9 @@ func awaitSent(id uint64, sent, closed <-chan struct{}) *wire.Message {
 	}
 }
 
-// awaitConfirmation waits until the replica confirms that a scan may be served. It returns an error frame if the
-// replica refuses or does not respond in time.
-func awaitConfirmation(id uint64, confirmed <-chan shard.Reply) *wire.Message {
+// awaitConfirmation waits until the replica confirms that a scan may be served, and returns the last write that it
+// may reflect. It returns an error frame if the replica refuses or does not respond in time.
+func awaitConfirmation(id uint64, confirmed <-chan shard.Reply) (shard.Position, *wire.Message) {
 	var timeout <-chan time.Time
 	// Avoid a timer if possible: a search waits for every shard, and most have already responded.
 	if len(confirmed) == 0 {
@@ -150,10 +152,10 @@ func awaitConfirmation(id uint64, confirmed <-chan shard.Reply) *wire.Message {
 	select {
 	case r := <-confirmed:
 		if r.Refusal != 0 {
-			return bus.ErrorFrame(id, bus.ErrorCodes[r.Refusal], r.Reason)
+			return shard.Position{}, bus.ErrorFrame(id, bus.ErrorCodes[r.Refusal], r.Reason)
 		}
-		return nil
+		return r.Reflects, nil
 	case <-timeout:
-		return unconfirmed(id)
+		return shard.Position{}, unconfirmed(id)
 	}
 }

@@ -39,7 +39,7 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, p
 	request := requestScan(replicas, int(m.Shard), bus.ScanUsers, &filter)
 	scanned := <-request.opened
 
-	response := awaitConfirmation(m.ID, request.confirmed)
+	_, response := awaitConfirmation(m.ID, request.confirmed)
 	if response == nil {
 		response = reserveScan(clients, m.ID, nil)
 	}

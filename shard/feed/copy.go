@@ -123,6 +123,16 @@ func onPage(f *State, e *Event) (lines []Lines) {
 	}
 	t.node, t.pageFailures = q.Node, 0
 
+	// A page vouches for the awaited write only if it is from the same epoch. Otherwise the rounds must reach that
+	// write first, and the page is read again.
+	reflects := e.Page.Reflects
+	if p.Awaited.LSN > 0 && reflects.Epoch != p.Awaited.Epoch {
+		return nil
+	}
+	if reflects.LSN > max(p.Position.LSN, p.Awaited.LSN) {
+		p.Awaited = reflects
+	}
+
 	size := 1 // the page's bytes; never 0, because it is a divisor
 	kept := make([]shard.Record, 0, len(e.Page.Users))
 	for _, user := range e.Page.Users {

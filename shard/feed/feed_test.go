@@ -325,3 +325,57 @@ func TestReservationsAdvanceTheTokenUnseen(t *testing.T) {
 		}
 	}
 }
+
+// A page has left out a user whose write, at LSN 7, follows the position. The feed then resumes from its token.
+func TestACopyHasAGapIfAWriteBehindItsPageIsLost(t *testing.T) {
+	writes := func(epochs ...uint64) (entries []shard.Entry) {
+		for i, epoch := range epochs {
+			entries = append(entries, shard.Entry{ID: "ada", Epoch: epoch, LSN: uint64(6 + i)})
+		}
+		return entries
+	}
+	for name, c := range map[string]struct {
+		log  []shard.Entry // after LSN 5
+		want Ending
+	}{
+		"nothing is lost":                 {writes(1, 1), CaughtUp},
+		"another leader has taken over":   {writes(1, 1, 2), CaughtUp},
+		"the log ends before the write":   {writes(1), Gap},
+		"another write has taken its LSN": {writes(1, 2, 2), Gap},
+	} {
+		for _, users := range []int{1, firstPageUsers} { // the last page, or one that is followed by another
+			start := shard.Position{Epoch: 1, LSN: 5}
+			d := newDriver(3, Live, Options{})
+			d.state.token.Progress[0] = Progress{Phase: Scanning, Position: start}
+			d.reply = func(q Query) Reply { return Reply{Changes: shard.Changes{From: q.After, Horizon: q.After}} }
+			d.page = func(PageQuery) Page {
+				skipped := shard.Record{ID: "ada", Epoch: 1, LSN: 7}
+				return Page{Users: slices.Repeat([]shard.Record{skipped}, users), Reflects: shard.Position{Epoch: 1, LSN: 7}}
+			}
+			for d.step().Page == nil {
+			}
+			lines := d.step().Lines
+			token, err := DecodeToken(EncodeToken(lines[len(lines)-1].Checkpoint.Token))
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			end := c.log[len(c.log)-1]
+			horizon := shard.Position{Epoch: end.Epoch, LSN: end.LSN}
+			d.state = Open(token, Options{PageUsers: MaxPageUsers})
+			d.event = Event{Now: d.event.Now, Views: d.event.Views}
+			d.page = func(PageQuery) Page { return Page{Reflects: horizon} }
+			d.reply = func(q Query) Reply {
+				if q.Shard > 0 {
+					return Reply{}
+				}
+				next := c.log[q.After.LSN-start.LSN:] // one write at a time, so that pages come in between
+				return Reply{Changes: shard.Changes{From: q.After, Horizon: horizon, Entries: next[:min(1, len(next))]}}
+			}
+			d.state.roundsBehind = maxRoundsBehind - 1
+			if fx, _ := d.run(); fx.End != c.want {
+				t.Errorf("%s, after a page of %d: got the ending %d (%s), want %d", name, users, fx.End, fx.Reason, c.want)
+			}
+		}
+	}
+}

@@ -56,6 +56,9 @@ func onReplies(f *State, e *Event) (again []Query) {
 			reply = Reply{Reason: "a node sent writes that do not continue from the requested position in the shard's log"}
 			reply.State = shard.ChangesUnavailable
 		}
+		if reply.State == shard.ChangesFound && lacks(&reply.Changes, f.token.Progress[indexOf(f, q.Shard)].Awaited) {
+			reply.State = shard.ChangesDiverged
+		}
 
 		if !f.retrying {
 			t.asked, t.gaps = q.Node, 0
@@ -106,6 +109,14 @@ func isContinuation(q *Query, c *shard.Changes) bool {
 	}
 
 	return last <= c.Horizon.LSN && (q.Origin != shard.FromPosition || c.From == q.After)
+}
+
+// lacks reports whether a response shows that a write is not in the log. The write must have been committed before
+// the query, or be zero (rule R53).
+func lacks(c *shard.Changes, write shard.Position) bool {
+	displaces := func(e shard.Entry) bool { return e.LSN == write.LSN && e.Epoch != write.Epoch }
+
+	return write.LSN > 0 && (c.Horizon.LSN < write.LSN || slices.ContainsFunc(c.Entries, displaces))
 }
 
 // markUnavailable sets track.unavailable for the shards that the finished round could not read. Every other shard's
@@ -179,6 +190,9 @@ func deliverWrites(f *State, now int64) (lines []Lines) {
 			writes = writes[n:]
 		}
 		p.Position = last
+		if last.LSN >= p.Awaited.LSN {
+			p.Awaited = shard.Position{}
+		}
 	}
 
 	return lines

@@ -148,8 +148,9 @@ type PageQuery struct {
 
 // Page is the outcome of a PageQuery. It has fewer users than requested only at the end of the shard.
 type Page struct {
-	Users  []shard.Record
-	Reason string // why the request failed; "" if it succeeded
+	Users    []shard.Record
+	Reflects shard.Position // the last write that the page may reflect; zero from a node of an earlier release
+	Reason   string         // why the request failed; "" if it succeeded
 }
 
 // Effects is the output of Step. The gateway first delivers Lines. Then it acts on whichever of Queries, Page, Pause

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"fmt"
 
 	"tandem/shard"
@@ -110,8 +111,9 @@ func endingBefore(f *State, e *Event) (Ending, string) {
 				"writes for longer with the nodes' --event-retention", p.Shard, p.Position.LSN)
 
 		case t.reply.State == shard.ChangesDiverged && !f.options.CopyOnGap:
+			last := cmp.Or(p.Awaited, p.Position)
 			return Gap, fmt.Sprintf("the log of shard %d does not contain LSN %d of epoch %d, so the shard has lost "+
-				"writes that the feed delivered; resume with on_gap=copy", p.Shard, p.Position.LSN, p.Position.Epoch)
+				"writes that the feed has read; resume with on_gap=copy", p.Shard, last.LSN, last.Epoch)
 		}
 	}
 

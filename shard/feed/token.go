@@ -29,6 +29,10 @@ type Progress struct {
 	Phase    Phase
 	Position shard.Position // the last write delivered; valid in Scanning and later phases
 	After    string         // while Scanning: the last id that the copy has passed; "" before the first page
+
+	// Awaited is the last write that a page may have reflected, until Position reaches it; otherwise zero. The copy has
+	// left out the users of the writes up to it, so the consumer has a gap if the log loses one.
+	Awaited shard.Position
 }
 
 // Partition selects the shards s with s mod Of = Index.
@@ -47,7 +51,9 @@ var ErrToken = errors.New(`expected "now", "oldest", or the token of a checkpoin
 
 const (
 	tokenFormat = 1
+	awaitedMark = 7 // in the place of a phase: Progress.Awaited follows, and then the shard itself
 	phaseBits   = 3 // a shard's phase shares a varint with its epoch
+	phaseMask   = 1<<phaseBits - 1
 
 	// maxTokenBytes is the max length of a token's text. Even a token with shard.MaxShards shards and the largest
 	// possible positions is shorter.
@@ -71,6 +77,7 @@ func NewToken(incarnation [16]byte, shards int, p Partition) Token {
 //
 //	header      tokenFormat, the 16 bytes of the incarnation, Shards, Partition.Index, Partition.Of
 //	each shard  epoch<<phaseBits | phase, the LSN, and while Scanning the length and the bytes of After
+//	            If it has Awaited, that comes first: epoch<<phaseBits | awaitedMark, and the LSN
 //	checksum    the CRC-32 of all that, in four bytes
 func EncodeToken(t Token) string {
 	b := append(make([]byte, 0, 64+8*len(t.Progress)), tokenFormat)
@@ -80,6 +87,10 @@ func EncodeToken(t Token) string {
 	}
 
 	for _, p := range t.Progress {
+		if p.Awaited.LSN > 0 {
+			b = binary.AppendUvarint(b, p.Awaited.Epoch<<phaseBits|awaitedMark)
+			b = binary.AppendUvarint(b, p.Awaited.LSN)
+		}
 		b = binary.AppendUvarint(b, p.Position.Epoch<<phaseBits|uint64(p.Phase))
 		b = binary.AppendUvarint(b, p.Position.LSN)
 		if p.Phase == Scanning {
@@ -133,7 +144,13 @@ func DecodeToken(text string) (Token, error) {
 	scans := 0
 	for s := t.Partition.Index; valid && s < t.Shards; s += t.Partition.Of {
 		head := next(math.MaxUint64)
-		p := Progress{Shard: s, Phase: Phase(head & (1<<phaseBits - 1))}
+		p := Progress{Shard: s}
+		if head&phaseMask == awaitedMark {
+			p.Awaited = shard.Position{Epoch: head >> phaseBits, LSN: next(math.MaxInt64)}
+			valid = valid && p.Awaited.LSN > 0
+			head = next(math.MaxUint64)
+		}
+		p.Phase = Phase(head & phaseMask)
 		p.Position = shard.Position{Epoch: head >> phaseBits, LSN: next(math.MaxInt64)}
 		if p.Phase == Scanning {
 			size := int(next(shard.MaxID))

@@ -14,7 +14,8 @@ import (
 // onCountOrPage holds the response to a count or a page back until every write that it may include is committed
 // (rule R2).
 func onCountOrPage(r *State, e *Event) {
-	holdBack(r, e, lastVisible(r, e.EmailHash), shard.Reply{Users: e.Users, Touched: 1})
+	last := lastVisible(r, e.EmailHash)
+	holdBack(r, e, last, shard.Reply{Users: e.Users, Touched: 1, Reflects: positionAt(r.Log.History, last)})
 }
 
 // ScanFrom returns the LSN that RocksDB must reach before a scan that is requested now may be opened. The scan then

@@ -181,7 +181,7 @@ func (w *simWorld) readFeedPage(conn *simConnection, q feed.PageQuery) {
 				Lookup: replica.Lookup{Began: w.clock(n)}})
 		})
 	}, func(reply shard.Reply) {
-		page := feed.Page{Users: users}
+		page := feed.Page{Users: users, Reflects: reply.Reflects}
 		if reply.Refusal != 0 {
 			page = feed.Page{Reason: fmt.Sprint("refused: ", reply.Reason)}
 		}
