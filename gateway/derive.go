@@ -41,6 +41,7 @@ func routerConfigOf(c config, traced bool) router.Config {
 		MaxTry:      min(patienceOf(c), maxPatientTry),
 		SlowRequest: c.SlowRequest,
 		Traced:      traced,
+		Anonymous:   !hasTokens(c),
 		Leased:      len(c.Aggregators) > 0,
 	}
 }

@@ -185,7 +185,7 @@ func testEveryCommand(t *testing.T, address string, shown map[string]certs.Pair)
 			"INDEX ESTIMATE,UNIQUE LIST,UNIQUE SAMPLE,PRIVATE LIST",
 		"debug node": "CONNS,VIEW,WATCH,GET,COUNT,LIST,WAL,DIGEST,VERIFY,JUDGE",
 		"gateway": "PURGE,CHANGE,REJOIN,PROMOTE,REVIVE,INDEX CREATE,INDEX DROP,UNIQUE CREATE,UNIQUE FORCE,UNIQUE DROP," +
-			"PRIVATE ADD,PRIVATE REMOVE",
+			"PRIVATE ADD,PRIVATE REMOVE,TOKENS",
 	} {
 		for name := range strings.SplitSeq(names, ",") {
 			allowed[name] = strings.Fields(roles)

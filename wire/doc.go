@@ -66,7 +66,7 @@
 // Version 9 adds the fields replaced, indexrevision, indexed and index, for indexes on any field.
 // Version 10 responds to that fetch with served instead, and adds its field at. It also adds sync to leaseping,
 // and the fields of a search of several shards. Version 11 adds echo, and two more bits of state.
-// Version 12 adds the position of a page.
+// Version 12 adds the position of a page, authrevision and authrequired.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
@@ -93,7 +93,7 @@
 //	kind  name         crc  direction          fields
 //	0     error        -    any                code text
 //	1     hello        -    dialer → node      greeting
-//	2     welcome      -    node → dialer      greeting clock founders known reached resumed
+//	2     welcome      -    node → dialer      greeting clock founders known reached resumed authrevision authrequired
 //	3     ping         -    any                -
 //	4     pong         -    any                clock text
 //	5     get          -    gw → replica       shard id revision
@@ -115,7 +115,7 @@
 //	21    leaseping    -    node → node        start at lease state claims lastentries sync
 //	22    leasepong    -    node → node        at state claims
 //	23    raft         crc  node → node        data
-//	24    views        crc  node → gw          views revision constraints indexrevision indexed
+//	24    views        crc  node → gw          views revision constraints indexrevision indexed authrevision authrequired
 //	25    storedpiece  -    backup → leader    shard epoch
 //	26    ages         crc  leader → backup    shard epoch expiry
 //	27    snapsum      crc  leader → backup    shard epoch users checksum
@@ -258,6 +258,8 @@
 //	known                   [start nonce]: the latest start of the dialer's store known to the cluster; zeros if none
 //	reached, resumed        from version 7: that store's latest known checkpoint; and the one with which the sender's
 //	                        process began, plus 1, or 0 until it takes part in the cluster
+//	authrevision            from version 12: unsigned integer that increases with each change of authrequired
+//	authrequired            from version 12: boolean; a gateway that takes no tokens must serve nobody
 //	founders                [store store …], at most 64: the stores that bootstrapped the cluster; empty until then
 //	record                  [id name email group epoch lsn]; group is a signed 64-bit integer. From version 5,
 //	                        [id name email group epoch lsn created updated attributes]. The times are Unix milliseconds,

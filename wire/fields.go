@@ -95,16 +95,18 @@ func bytesField(name string, ptr func(*Message) *[]byte) field {
 		})
 }
 
+func boolField(name string, ptr func(*Message) *bool) field {
+	return newField(Shape{Name: name, Type: Boolean},
+		func(e *msgpack.Encoder, m *Message) error { return e.EncodeBool(*ptr(m)) },
+		func(d *decoder, m *Message) (err error) {
+			*ptr(m), err = readBool(d)
+			return err
+		})
+}
+
 func encodeRequest(e *msgpack.Encoder, m *Message) error { return e.EncodeBytes(m.Request[:]) }
 
 func decodeRequest(d *decoder, m *Message) error { return readRequestID(d, &m.Request) }
-
-func encodeMore(e *msgpack.Encoder, m *Message) error { return e.EncodeBool(m.More) }
-
-func decodeMore(d *decoder, m *Message) (err error) {
-	m.More, err = readBool(d)
-	return err
-}
 
 // conditionField returns a field for a precondition.
 func conditionField(name string, ptr func(*Message) *Condition) field {

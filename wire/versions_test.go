@@ -140,7 +140,7 @@ func TestVersion3SkipsTheListOfNodes(t *testing.T) {
 		sent, got := samples()[kind], &Message{}
 		err := testCodec(3, 3).Decode(got, NewCodec().As(3).AppendFrame(nil, sent)[HeadSize:])
 
-		sent.Revision, sent.Slots = 0, nil
+		sent.Revision, sent.Slots, sent.Auth = 0, nil, Auth{}
 		if err != nil || !reflect.DeepEqual(got, sent) {
 			t.Errorf("kind %d: got %+v, %v; want %+v", kind, got, err, sent)
 		}

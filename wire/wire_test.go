@@ -49,7 +49,7 @@ func samples() []*Message {
 		{Kind: Error, ID: 1, Code: NotLeader, Text: "db-1 leads"},
 		{Kind: Hello, ID: 1, Greeting: g, Revision: 300, Slots: nodes},
 		{Kind: Welcome, ID: 1, Greeting: g, Clock: 1 << 40, Founders: []uint64{1 << 40, 7, 9},
-			Known: StoreStart{1 << 60, 3}, Revision: 300, Slots: nodes},
+			Known: StoreStart{1 << 60, 3}, Revision: 300, Slots: nodes, Auth: Auth{9, true}},
 		{Kind: Ping, ID: 2},
 		{Kind: Pong, ID: 2, Clock: 5},
 		{Kind: Get, ID: 3, Shard: 23, Record: Record{ID: "13AE742"}},
@@ -79,7 +79,7 @@ func samples() []*Message {
 		{Kind: LeasePong, At: 1 << 50, State: IsUnanswered, Claims: []Claim{{23, 1 << 40}}},
 		{Kind: Raft, Data: []byte{8, 1, 16, 2, 0xff}},
 		{Kind: Views, Views: []View{{1, 0, 1, true}, {7, 2, 1, false}}, IndexRevision: 3,
-			Indexed: []string{"attributes.org", "name"}},
+			Indexed: []string{"attributes.org", "name"}, Auth: Auth{9, true}},
 		{Kind: StoredPiece, Shard: 23, Epoch: 7},
 		{Kind: Ages, Shard: 1, Epoch: 2, Expiry: []uint64{7, 7, 1 << 33}},
 		{Kind: SnapSum, Shard: 1, Epoch: 2, Users: 1000, Checksum: 1<<63 + 5},
@@ -134,6 +134,9 @@ func sentBy(version uint64, m Message) *Message {
 	}
 	if version < capability.PagePositions && m.Kind == Page {
 		m.LastEpoch, m.LSN = 0, 0
+	}
+	if version < capability.AuthFrames {
+		m.Auth = Auth{}
 	}
 	if version < capability.SyncTimes {
 		m.Sync = 0

@@ -8,6 +8,9 @@ import (
 // PrivatePath is the route that lists the private attributes. A key below it is added by PUT and removed by DELETE.
 const PrivatePath = "/admin/private"
 
+// TokenRequirementPath is the route whose DELETE lets gateways without tokens serve the cluster again.
+const TokenRequirementPath = "/admin/token-requirement"
+
 // PrivateKeys is the response of the routes under PrivatePath.
 type PrivateKeys struct {
 	Keys []string `json:"keys"`

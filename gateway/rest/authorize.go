@@ -58,11 +58,11 @@ func requiredRole(config Config, method, path string) int {
 	return auth.Admin
 }
 
-// Authorize is middleware that rejects requests without a token of the required role. If lookup is nil, it returns next
-// itself.
+// Authorize is middleware that rejects requests without a token of the required role. If lookup is nil, the gateway
+// takes no tokens, and nobody needs one unless the cluster requires them.
 func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Handler {
 	if lookup == nil {
-		return next
+		return unlessTokensRequired(service, next)
 	}
 
 	origins := http.NewCrossOriginProtection()

@@ -113,6 +113,10 @@ func processChecks(service *Service) (checks []readiness.Check) {
 		checks = append(checks, keys)
 	}
 
+	if router.LacksTokens(&service.Router.Config, service.Router.Views.Load()) {
+		checks = append(checks, readiness.Check{Name: readiness.TokensCheck, Reason: router.ErrTokensRequired.Error()})
+	}
+
 	if host.IsClosed(service.Draining) {
 		checks = append(checks, readiness.Check{Name: "running", Reason: "this gateway is stopping"})
 	}

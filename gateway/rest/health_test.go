@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/shard"

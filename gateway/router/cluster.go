@@ -22,9 +22,10 @@ var noCluster [16]byte
 
 // clusterReport carries the incarnation and the roster (list of nodes) from a node's handshake to mergeReports.
 type clusterReport struct {
-	node        string          // its name
-	incarnation [16]byte        // noCluster if it has not joined one
-	roster      shard.Roster    // empty until the cluster's nodes have changed
+	node        string       // its name
+	incarnation [16]byte     // noCluster if it has not joined one
+	roster      shard.Roster // empty until the cluster's nodes have changed
+	auth        shard.Auth
 	recovered   uint64          // the epoch of the latest recovery that its state comes from, or 0
 	done        chan<- struct{} // signaled once mergeReports has updated the ViewSet with this report
 }
@@ -50,16 +51,19 @@ func chooseCluster(router *Router, reports map[string]clusterReport, late bool) 
 	}
 	for _, report := range reports {
 		if report.incarnation == chosen && report.recovered > set.recovered {
-			private := set.Private
+			private, auth := set.Private, set.Auth
 			set = unheardSet(router, chosen)
-			set.Private = private
+			set.Private, set.Auth = private, auth
 			set.recovered = report.recovered
 		}
 	}
 
-	// Adopt the latest roster.
+	// Adopt the latest roster, and the latest word on tokens.
 	for _, report := range reports {
 		served := report.incarnation == chosen && chosen != noCluster && report.recovered == set.recovered
+		if served {
+			set.Auth = shard.LaterAuth(set.Auth, report.auth)
+		}
 		if served && report.roster.Revision > set.Topology.Revision {
 			set.Topology.Roster = report.roster
 			set.rosterOnly = true
@@ -86,7 +90,9 @@ func unheardSet(router *Router, cluster [16]byte) ViewSet {
 func isChoiceChanged(old, set *ViewSet) bool {
 	startsOver := set.Cluster != old.Cluster || set.recovered != old.recovered
 
-	return startsOver || set.Reported != old.Reported || set.Topology.Revision != old.Topology.Revision
+	hasNews := set.Topology.Revision != old.Topology.Revision || set.Auth != old.Auth
+
+	return startsOver || hasNews || set.Reported != old.Reported
 }
 
 // announceCluster logs the choice of a cluster, or the lack of one. If the old set had no choice, it makes all links
@@ -148,3 +154,12 @@ func checkCluster(set *ViewSet, incarnation [16]byte) error {
 	}
 	return nil
 }
+
+// ErrTokensRequired means that a gateway takes no tokens, although its cluster requires them (rule R114).
+var ErrTokensRequired = errors.New("this gateway takes no tokens, but the cluster requires them, so it serves nobody; " +
+	"restart it with --tokens (TANDEM_TOKENS) or --jwt-jwks. To do without tokens, an administrator must then run " +
+	"`tandem allow-anonymous`")
+
+// LacksTokens reports whether a router's owner must serve nobody. The router then keeps no connection to a node, so
+// that not even a request which has already been admitted can reach one.
+func LacksTokens(c *Config, set *ViewSet) bool { return c.Anonymous && set.Auth.Required }

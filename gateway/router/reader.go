@@ -103,6 +103,7 @@ func newViewReport(node string, s *session, m *wire.Message, revision uint64) vi
 
 	report.indexed = Indexed{Revision: m.IndexRevision, Names: m.Indexed}
 	report.constraints = constraintsOf(m)
+	report.auth = m.Auth
 
 	return report
 }

@@ -34,6 +34,7 @@ func withoutTopology(router *Router, old *ViewSet, report *viewReport) ViewSet {
 	set.forgotAt = report.views[0].Epoch
 	set.Late = old.Late
 	set.Private = old.Private
+	set.Auth = old.Auth
 	set.recovered = old.recovered
 
 	return set

@@ -20,6 +20,7 @@ type viewReport struct {
 	views       []wire.View
 	constraints shard.Constraints
 	indexed     Indexed
+	auth        shard.Auth
 	revision    uint64 // that of the last topology on the same connection, to which the views belong
 
 	// A report of a topology.

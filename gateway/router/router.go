@@ -34,6 +34,7 @@ type Config struct {
 	DialTimeout time.Duration // for each step of connecting; 0 means defaultDialTimeout, or Silence if that is longer
 	SendTimeout time.Duration // for each socket write; 0 means defaultSendTimeout
 	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
+	Anonymous   bool          // the owner serves callers without a token, so it must obey ViewSet.Auth
 	Leased      bool          // ping often enough for HasLease, however long Silence is
 	Paced       bool          // slow down for an overloaded node (see admit.Pace); for an owner without admission control
 
@@ -119,7 +120,7 @@ func AwaitStart(router *Router) *ViewSet {
 	for {
 		set := router.Views.Load()
 		left := time.Duration(router.started-host.Clock()) + router.Config.Patience
-		if set.Heard || left <= 0 {
+		if set.Heard || left <= 0 || LacksTokens(&router.Config, set) {
 			return set
 		}
 

@@ -22,6 +22,7 @@ type ViewSet struct {
 
 	Constraints shard.Constraints // the latest that a node has reported
 	Indexed     Indexed           // the latest that a node has reported
+	Auth        shard.Auth        // the latest that a node has reported
 
 	// Private is at least as recent as every response that was delivered before this set was loaded (rule R86). So load
 	// the set after reading the users that it is meant for.
@@ -45,7 +46,7 @@ type ViewSet struct {
 	Reported string   // the incarnation that each node reported, as text for logs and errors
 	Late     bool     // majorityTimeout has passed, so the gateway no longer waits for a majority of the nodes
 
-	Changed chan struct{} // closed when a set with different Views, Topology, Cluster or Reported has been published
+	Changed chan struct{} // closed when a set with other Views, Topology, Auth, Cluster or Reported has been published
 }
 
 // Indexed lists a cluster's field indexes. It is only a hint: a replica that lacks one says so, and the query scans.
@@ -60,6 +61,9 @@ func NewViews(set ViewSet) *atomic.Pointer[ViewSet] {
 	views.Store(&set)
 	return views
 }
+
+// RecoveredIn returns the epoch of the latest recovery that the served cluster has gone through, or 0.
+func RecoveredIn(set *ViewSet) uint64 { return set.recovered }
 
 // CurrentViews returns the latest view set.
 func CurrentViews(views *atomic.Pointer[ViewSet]) ViewSet { return *views.Load() }
@@ -109,8 +113,9 @@ func updateViews(router *Router, report viewReport) ([]ViewChange, error) {
 	if report.indexed.Revision > set.Indexed.Revision || supersedes(report.views, old) {
 		set.Indexed = report.indexed
 	}
+	set.Auth = shard.LaterAuth(set.Auth, report.auth)
 	set.History = extendHistory(old.History, changes)
-	if len(changed) > 0 || !old.Heard {
+	if len(changed) > 0 || !old.Heard || set.Auth != old.Auth {
 		publishViews(router, set)
 	} else {
 		router.Views.Store(&set)

@@ -59,6 +59,8 @@ const (
 	SparseIndexes       = 10 // a new index on an attribute has no record for a user who lacks it
 
 	WitnessPings = 11 // a backup that is out of sync and its witness ping each other
+
+	RememberedAuth = 12 // the cluster state records that gateways must ask for tokens
 )
 
 // Capabilities of a connection, which has those of the version that it has negotiated. Kinds and fields are those of
@@ -90,4 +92,5 @@ const (
 	EchoFrame = 11 // the kind Echo
 
 	PagePositions = 12 // the position in the log that a Page reflects
+	AuthFrames    = 12 // Message.Auth
 )

@@ -138,6 +138,11 @@ var commands = []command{
 	{name: "PRIVATE REMOVE", usage: "PRIVATE REMOVE key", args: 1, who: gatewayRole, when: onceStarted,
 		tool: "tandem private", run: changer(shard.CheckPrivate, stepPrivate, toDrop),
 		help: "makes a private attribute public again"},
+
+	// Who gets in.
+	{name: "TOKENS", usage: "TOKENS required|optional", args: 1, who: gatewayRole, when: onceStarted,
+		tool: "tandem allow-anonymous", run: changer(checkAuth, stepAuth, toCreate),
+		help: "says whether a gateway that takes no tokens may serve"},
 }
 
 // What lookUp and checkRequest need to know about the table. None of it ever changes.

@@ -60,9 +60,9 @@ func TestErrorsListTheCommands(t *testing.T) {
 			"INDEX LIST, INDEX SAMPLE, INDEX ESTIMATE name, INDEX CREATE name or INDEX DROP name"},
 		"flush": {`unknown command "flush"`, "one of PING, READY, STATUS, SHARDS, REPAIR, CONNS, VIEW, WATCH, GET, COUNT, " +
 			"LIST, WAL, DIGEST, VERIFY, PURGE, NODES, MOVES, CHANGE, REJOIN, COPIES, JUDGE, PROMOTE, REVIVE, INDEX, UNIQUE, " +
-			"PRIVATE, HELP"},
+			"PRIVATE, TOKENS, HELP"},
 		"COUNT": {"a certificate of the role gateway does not allow COUNT", "PING, READY, STATUS, SHARDS, REPAIR, PURGE, " +
-			"NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, REVIVE, INDEX, UNIQUE or PRIVATE, or a certificate of the " +
+			"NODES, MOVES, CHANGE, REJOIN, COPIES, PROMOTE, REVIVE, INDEX, UNIQUE, PRIVATE or TOKENS, or a certificate of the " +
 			"role debug"},
 	} {
 		c, args, got := lookUp(text)

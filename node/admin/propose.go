@@ -39,6 +39,11 @@ func notAgreed() string {
 	return fmt.Sprintf("the nodes did not agree on the change within %v; it may still take effect", textapi.ChangeTimeout)
 }
 
+// inactive returns the refusal of a change that needs a later protocol version.
+func inactive(what string, version int) *textapi.IndexResult {
+	return &textapi.IndexResult{Code: textapi.Refused, Error: fmt.Sprint(what, " needs protocol ", version, becomesActive)}
+}
+
 // changeStep returns the Raft entry to propose for a change, or its result once there is one. With a result, the entry
 // is ignored. first is the cluster state when the command began, and now is the latest one.
 type changeStep func(first, now *views.State, name string, create bool) ([]byte, *textapi.IndexResult)
@@ -49,8 +54,8 @@ const (
 	toDrop   = false
 )
 
-// changer returns the handler that creates or drops an index, a constraint or a private attribute. The handler proposes
-// the change until a newer cluster state shows it. It does so even if nothing seems to need a change, because this
+// changer returns the handler that changes a part of the cluster state, such as an index. The handler proposes the
+// change until a newer cluster state shows it. It does so even if nothing seems to need a change, because this
 // node's copy of the cluster state may be outdated.
 func changer(check func(name string) error, step changeStep, create bool) func(*bus.Wiring, []string) any {
 	return func(wiring *bus.Wiring, args []string) any {

@@ -103,6 +103,7 @@ func viewsFrame(state *views.State, version uint64) *wire.Message {
 		Constraints:   bus.ConstraintsFor(&state.Constraints, version),
 		Indexed:       index.FieldNames(state.IndexedFields),
 		IndexRevision: state.IndexRevision,
+		Auth:          state.Auth,
 	}
 	for _, v := range state.Views {
 		view := wire.View{Epoch: v.Epoch, Leader: uint64(v.Leader), Backup: uint64(v.Backup), InSync: v.InSync}

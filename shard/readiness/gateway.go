@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// TokensCheck fails at a gateway that takes no tokens while its cluster requires them.
+const TokensCheck = "tokens"
+
 // GatewayStatus is the input of a gateway's readiness checks. The slices are indexed by node.
 type GatewayStatus struct {
 	Unknown string   // why the gateway does not know which cluster to serve; "" if it does

@@ -59,6 +59,9 @@ const (
 
 	// EntryFieldIndex enables or disables a field index; see IndexEntry.
 	EntryFieldIndex
+
+	// EntryAuth begins or ends the requirement of tokens; see AuthEntry.
+	EntryAuth
 )
 
 // EntryRule defines a kind of entry.
@@ -93,6 +96,8 @@ var EntryRules = map[uint64]EntryRule{
 	EntryCheckpoint: {Since: capability.Checkpoints, Apply: applyCheckpoint},
 
 	EntryFieldIndex: {Since: capability.FieldIndexes, Apply: applyFieldIndex},
+
+	EntryAuth: {Since: capability.RememberedAuth, Apply: applyAuth},
 }
 
 // entryNumbers prefixes the numbers of an entry with its format and kind.
@@ -118,8 +123,8 @@ func applyEntry(c Service, entry *raftpb.Entry, out []Effect) (Service, []Effect
 			return stop(c, halt(err), out)
 		}
 
-		// After a power failure, handshakes must know of a checkpoint at once.
-		if !slices.Equal(state.Checkpoints, c.State.Checkpoints) {
+		// After a power failure, handshakes must know of a checkpoint or a need for tokens at once.
+		if !slices.Equal(state.Checkpoints, c.State.Checkpoints) || state.Auth != c.State.Auth {
 			c = saveCommitIndex(c)
 		}
 		state.Tenures = nextTenures(&state, c.State.Views)

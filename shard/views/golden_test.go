@@ -18,7 +18,7 @@ import (
 var update = flag.Bool("update", false, "write the golden bytes instead of comparing with them")
 
 // goldenKinds is how many kinds of entry goldenBytes covers.
-const goldenKinds = 14
+const goldenKinds = 15
 
 func goldenMembers() []uint64 {
 	return []uint64{
@@ -56,6 +56,9 @@ func goldenBytes() map[string][]byte {
 	healing.Checkpoints = []Checkpoint{{Member: members[1], Number: 9}}
 	healing.Tenures = nextTenures(&healing, healing.Views)
 
+	guarded := withFields(healing)
+	guarded.Auth = shard.Auth{Revision: 7, Required: true}
+
 	return map[string][]byte{
 		"entry-views":           packNumbers(proposalEntry(proposals)),
 		"entry-start":           EncodeEntry(EntryStart, members[1], start.Number, start.Nonce, InitialVersion),
@@ -71,6 +74,8 @@ func goldenBytes() map[string][]byte {
 		"entry-zone":            packNumbers(appendText(entryNumbers(EntryZone, members[1]), "a")),
 		"entry-checkpoint":      EncodeEntry(EntryCheckpoint, members[1], start.Nonce, 9),
 		"entry-field-index":     IndexEntry(7, "attributes.org", true),
+		"entry-auth":            AuthEntry(shard.Auth{Revision: 7}, true),
+		"state-auth":            encode(guarded),
 		"entry-raft":            raftEntry,
 		"hard-checkpoint":       marshal(hard),
 		"initial-snapshot":      initial[0].Value,

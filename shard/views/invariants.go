@@ -167,7 +167,8 @@ func sameContent(a, b *State) bool {
 		slices.Equal(a.Members, b.Members) && slices.Equal(a.Starts, b.Starts) && slices.Equal(a.Speaks, b.Speaks) &&
 		slices.Equal(a.Replaced, b.Replaced) && a.Topology.Revision == b.Topology.Revision &&
 		a.IndexRevision == b.IndexRevision && a.Constraints.Revision == b.Constraints.Revision &&
-		a.Private.Revision == b.Private.Revision && slices.Equal(a.Topology.Zones, b.Topology.Zones)
+		a.Private.Revision == b.Private.Revision && a.Auth == b.Auth &&
+		slices.Equal(a.Topology.Zones, b.Topology.Zones)
 }
 
 // checkService checks the invariants of the fields of Service that are local to one node.

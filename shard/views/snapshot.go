@@ -36,6 +36,9 @@ const (
 	zonedFormat       = 8  // the nodes' zones
 	progressFormat    = 9  // the checkpoints and tenures
 	fieldsFormat      = 10 // the name in each slot of a field index
+	authFormat        = 11 // whether tokens are required
+
+	newestFormat = authFormat
 )
 
 // stateNumbers encodes a state.
@@ -93,6 +96,10 @@ func stateNumbers(state State) []uint64 {
 
 // sectionNumbers encodes the sections that precede the constraints.
 func sectionNumbers(state *State) (numbers []uint64) {
+	if state.Auth.Revision > 0 {
+		numbers = append(numbers, authFormat, state.Auth.Revision, numberOf(state.Auth.Required))
+	}
+
 	if state.IndexedFields != (index.Fields{}) {
 		names := strings.Join(state.IndexedFields[shard.NumIndexes:], ",")
 		numbers = append(numbers, fieldsFormat, uint64(len(names)))
@@ -187,6 +194,10 @@ func readState(data []byte, l shard.Layout) (State, error) {
 
 // readSections is the inverse of sectionNumbers. If a section is malformed, it leaves no numbers in r.
 func readSections(r *reader, shards int) (state State) {
+	if accept(r, authFormat) {
+		state.Auth = shard.Auth{Revision: next(r), Required: next(r) == 1}
+	}
+
 	if accept(r, fieldsFormat) {
 		names := textOf(take(r, next(r)))
 		copy(state.IndexedFields[shard.NumIndexes:], strings.Split(names, ","))
@@ -234,9 +245,9 @@ func readHeader(r *reader, state *State, l shard.Layout) (h header, err error) {
 	const nodeFields, witnessFields = 4, 2 // a node has a member id, a start number, a nonce and a version
 
 	format := next(r)
-	if format > fieldsFormat {
+	if format > newestFormat {
 		return h, fmt.Errorf("%w: %w: this binary is older than the cluster: the state has format %d, the binary reads "+
-			"format %d", ErrVersion, ErrState, format, fieldsFormat)
+			"format %d", ErrVersion, ErrState, format, newestFormat)
 	}
 
 	var indexes uint64

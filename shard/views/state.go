@@ -59,6 +59,7 @@ type State struct {
 
 	Constraints shard.Constraints
 	Private     shard.Private
+	Auth        shard.Auth
 
 	// These are nil before capability.Checkpoints.
 	Checkpoints []Checkpoint   // at most one for each node

@@ -34,8 +34,9 @@ type Conn struct {
 	Reached uint64 // the latest checkpoint of this process's store that the cluster knows
 	Resumed uint64 // 1 + the checkpoint of the node's store when it started; 0 until it takes part
 
-	Options Options // with which it was dialed
-	Offset  int64   // lower bound, in ns, on how far the node's boot-time clock is ahead of this machine's
+	Auth    shard.Auth // as the node knew it
+	Options Options    // with which it was dialed
+	Offset  int64      // lower bound, in ns, on how far the node's boot-time clock is ahead of this machine's
 	Err     error
 }
 
@@ -189,5 +190,5 @@ func handshake(raw net.Conn, timeout time.Duration, mine shard.Greeting, nodeNam
 	codec, _ = codec.Agree(response.Greeting) // Fits has checked the versions
 	_ = raw.SetDeadline(time.Time{})
 	return Conn{Raw: raw, In: in, Codec: codec, Mine: mine, Theirs: theirs, Known: response.Known, Offset: offset,
-		Reached: response.Reached, Resumed: response.Resumed}, nil
+		Reached: response.Reached, Resumed: response.Resumed, Auth: response.Auth}, nil
 }

@@ -41,3 +41,9 @@ const (
 	Unavailable = "unavailable" // this node cannot make the change, but another may; nothing has changed
 	Uncertain   = "uncertain"   // the change was proposed, and may still take effect
 )
+
+// The arguments of TOKENS.
+const (
+	TokensRequired = "required"
+	TokensOptional = "optional"
+)

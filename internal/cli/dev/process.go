@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"tandem/internal/host"
+	"tandem/shard/readiness"
 	"tandem/wire/textapi"
 )
 
@@ -143,10 +144,17 @@ func AwaitGateway(ctx context.Context, p Process, addr string) error {
 			last = err.Error()
 			continue
 		}
+		var health struct{ Checks []readiness.Check }
+		_ = json.NewDecoder(response.Body).Decode(&health) // the status alone says whether to go on waiting
 		_ = response.Body.Close()
 
 		if response.StatusCode == http.StatusOK {
 			return nil
+		}
+		for _, check := range health.Checks {
+			if check.Name == readiness.TokensCheck { // waiting would not help
+				return fmt.Errorf("%w %s: %s", ErrProcess, p.Name, check.Reason)
+			}
 		}
 		last = response.Status
 	}
