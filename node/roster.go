@@ -70,6 +70,8 @@ func runRoster(wiring *bus.Wiring) {
 // comes first.
 func formatFor(state *views.State) int {
 	switch {
+	case state.Version >= capability.Erasures:
+		return store.ErasureFormat
 	case state.Version >= capability.SparseIndexes:
 		return store.SparseIndexFormat
 	case state.Version >= capability.FieldIndexes:

@@ -1,6 +1,6 @@
 package shard
 
-// Auth says whether a cluster requires its gateways to ask for tokens (rule R114).
+// Auth says whether a cluster requires its gateways to ask for tokens (rule R116).
 //
 // Invariant: Revision is the Raft index of the last request for a change, as in Private. It is 0 until the first one.
 type Auth = struct {

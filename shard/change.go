@@ -44,9 +44,12 @@ const (
 	// Fence asks whether a user has the value of Tokens[0], and keeps the user from ever using that token or an
 	// earlier one (rule R69). It writes nothing.
 	Fence
+
+	// EraseUser writes an erasure for a user that does not exist (rule R115).
+	EraseUser
 )
 
-// WritesUser reports whether an operation creates, updates, deletes or replaces a user. Reserve and Fence do not.
+// WritesUser reports whether an operation creates, updates, deletes or replaces a user.
 func WritesUser(op Op) bool { return op < Reserve }
 
 // The bits of Change.Fields. The first four select the fields that an update sets.

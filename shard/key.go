@@ -13,6 +13,7 @@ import (
 //	'u'  bucket  0x01  the 16 bytes of a UUID
 //	'u'  bucket  0x02  any other id, such as alice
 //	't'  the 16 bytes of a reservation's hash
+//	't'  the 24 bytes of an erasure's id
 const (
 	tagAt = 2 // the offset of the tag in a user's key
 	idAt  = 3
@@ -60,9 +61,9 @@ func KeyID(key []byte) (string, bool) {
 	return string(id), key[tagAt] == tagText
 }
 
-// ReservationKeyID is like KeyID, for the key of a reservation.
+// ReservationKeyID is like KeyID, for the key of a reservation or an erasure.
 func ReservationKeyID(key []byte) (string, bool) {
-	if len(key) != 1+reservationHashBytes || key[0] != ReservationPrefix {
+	if (len(key) != 1+reservationHashBytes && len(key) != 1+erasureBytes) || key[0] != ReservationPrefix {
 		return "", false
 	}
 

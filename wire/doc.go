@@ -66,7 +66,7 @@
 // Version 9 adds the fields replaced, indexrevision, indexed and index, for indexes on any field.
 // Version 10 responds to that fetch with served instead, and adds its field at. It also adds sync to leaseping,
 // and the fields of a search of several shards. Version 11 adds echo, and two more bits of state.
-// Version 12 adds the position of a page, authrevision and authrequired.
+// Version 12 adds the position of a page, authrevision, authrequired, erasures and the operation erase.
 // A client of an earlier version gets an error instead of a user that has attributes, and no times.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
@@ -137,6 +137,7 @@
 //	43    copied       -    witness → leader   shard epoch lsn
 //	44    served       crc  leader → node      shard epoch lsn history at
 //	45    echo         -    any                data
+//	46    erasures     -    gateway → node     shard epoch lsn limit
 //
 // The purpose of each kind:
 //
@@ -149,7 +150,9 @@
 //	get          reads one user or, with a revision, one reservation; a backup forwards it to the leader
 //	write        creates, updates, deletes or, from version 5, replaces one user; forwarded like get. A backup puts
 //	             its view's epoch into the record that it forwards, which a node that took over later refuses. The
-//	             operations reserve and fence, also from version 5, keep values unique; see shard.Reserve
+//	             operations reserve and fence, also from version 5, keep values unique; see shard.Reserve. The operation
+//	             erase records that a deleted user must never be restored
+//	erasures     requests a shard's erasures after a position; the response is a page, with each hash as a name
 //	outcome      response to get and write. With the results from 10 (unreserved) on, there is no user: the record's
 //	             second element names the field that the result is about, and its third may give a detail
 //	count        requests the user counts of shards

@@ -51,5 +51,6 @@ const (
 	Copied                  // like Stored, for that replica
 	Served                  // leader to a former replica or witness: response to its Fetch, if the shard is served
 	Echo                    // tests whether large packets pass; the node responds with the same frame
+	Erasures                // like List, for the erasures of a shard
 	kindEnd
 )

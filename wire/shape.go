@@ -55,13 +55,13 @@ var (
 	kindNames = strings.Fields(`error hello welcome ping pong get write outcome count counts list page ask position
 		append stored applied streamerror snapbegin snapdata snapend leaseping leasepong raft views storedpiece
 		ages snapsum scrub cluster witness fetch suffix changes events snapevents countby listby matches
-		search hits private copyend copied served echo`)
+		search hits private copyend copied served echo erasures`)
 	codeNames = append([]string{""}, strings.Fields(`badframe wrongversion wrongcluster wrongincarnation wrongring
 		wrongshards wronglease wrongname wrongstore badrequest notleader nothere unavailable overdue busy disk stuck
 		answerlost wrongcertificate noindex backfilling toomany unsupported`)...)
 	phaseNames  = []string{"", "count", "start", "result", "failed"}
 	statusNames = []string{"empty", "joining", "active", "leaving"}
-	opNames     = []string{"", "create", "update", "delete", "replace", "reserve", "fence"}
+	opNames     = []string{"", "create", "update", "delete", "replace", "reserve", "fence", "erase"}
 	resultNames = []string{"", "found", "created", "updated", "deleted", "missing", "exists", "mismatch", "oversized",
 		"reused", "unreserved", "notstring", "taken", "forbidden"}
 )

@@ -55,6 +55,7 @@ const (
 	Replace // sets the whole user, and creates it if it does not exist
 	Reserve // writes the reservation of a unique value
 	Fence   // asks whether a user has a unique value, and voids a token for it
+	Erase   // records that a deleted user must never be restored
 )
 
 // Bits of Message.Fields: the user fields that an update changes, or that a filter compares.

@@ -114,6 +114,7 @@ func samples() []*Message {
 		{Kind: Copied, Shard: 1, Epoch: 2, LSN: 3},
 		{Kind: Served, Shard: 1, Epoch: 2, LSN: 3, History: []LogPosition{{1, 1}, {2, 3}}, At: 4},
 		{Kind: Echo, ID: 2, Data: []byte{7}},
+		{Kind: Erasures, ID: 3, Shard: 1, Epoch: 2, LSN: 3, Limit: 4},
 	}
 }
 

@@ -40,7 +40,7 @@ const byRequestID = wire.Get
 func exchangeOf(m *wire.Message, from, to string) (key exchangeKey, isRequest, isResponse bool) {
 	switch m.Kind {
 	case wire.Hello, wire.Ping, wire.Get, wire.Write, wire.Count, wire.List, wire.Changes, wire.CountBy, wire.ListBy,
-		wire.Search:
+		wire.Search, wire.Erasures:
 		return exchangeKey{from, to, byRequestID, m.ID, 0}, true, false
 	case wire.Error, wire.Welcome, wire.Pong, wire.Outcome, wire.Counts, wire.Page, wire.Events, wire.Matches, wire.Hits:
 		return exchangeKey{to, from, byRequestID, m.ID, 0}, false, true

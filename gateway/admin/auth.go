@@ -11,7 +11,7 @@ import (
 // requireRetry is the pause after the cluster has failed to record that it requires tokens.
 const requireRetry = time.Second
 
-// RequireTokens has the cluster remember that this gateway takes tokens (rule R114). It does so once, so that an
+// RequireTokens has the cluster remember that this gateway takes tokens (rule R116). It does so once, so that an
 // administrator can end the requirement, and again after a recovery, which may have forgotten it. It runs for ever.
 func RequireTokens(cluster Cluster, log *slog.Logger) {
 	recorded := map[uint64]bool{} // by router.RecoveredIn

@@ -13,7 +13,7 @@ import (
 )
 
 // unlessTokensRequired is the middleware of a gateway that takes no tokens. While its cluster requires them, it refuses
-// every request that would need one (rule R114). The status is 503, so that clients move on to another gateway.
+// every request that would need one (rule R116). The status is 503, so that clients move on to another gateway.
 func unlessTokensRequired(service *Service, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		set := service.Router.Views.Load()

@@ -50,7 +50,7 @@ func requiredRole(config Config, method, path string) int {
 		return auth.None
 	case isRead(method) && (isConsole || path == metricsPath):
 		return auth.Monitor
-	case isRead(method) && (strings.HasPrefix(path, usersPath) || path == api.PrivatePath):
+	case isRead(method) && (strings.HasPrefix(path, usersPath) || path == api.PrivatePath || path == api.ErasuresPath):
 		return auth.Read
 	case strings.HasPrefix(path, usersPath):
 		return auth.Write

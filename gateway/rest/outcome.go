@@ -106,6 +106,9 @@ func failureResponse(op *router.Operation) response {
 
 	// A write that one attempt found unsupported may have succeeded in another. Only a retry can tell.
 	if unsupported && !uncertain {
+		if op.Message.Op == wire.Erase {
+			return problem(api.CodeChangeRefused, outcome.Err.Error())
+		}
 		field := "attributes"
 		if op.Message.Op == wire.Replace {
 			field = "op"

@@ -155,7 +155,7 @@ func checkCluster(set *ViewSet, incarnation [16]byte) error {
 	return nil
 }
 
-// ErrTokensRequired means that a gateway takes no tokens, although its cluster requires them (rule R114).
+// ErrTokensRequired means that a gateway takes no tokens, although its cluster requires them (rule R116).
 var ErrTokensRequired = errors.New("this gateway takes no tokens, but the cluster requires them, so it serves nobody; " +
 	"restart it with --tokens (TANDEM_TOKENS) or --jwt-jwks. To do without tokens, an administrator must then run " +
 	"`tandem allow-anonymous`")

@@ -44,7 +44,11 @@ func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *req
 		case m.Kind == wire.Search && version < searchVersion(m):
 			failRequest(r, outdatedError(link.name, "this search, so the nodes must be upgraded first", ErrNoSearch))
 		case version < capability.AttributeFrames && shard.NeedsAttributes(m.Op, m.Record.Attributes):
-			r.reply <- reply{message: withoutAttributes(), attempt: r.attempt, to: r.to}
+			r.reply <- reply{message: unsupported("attributes and the operation replace"), attempt: r.attempt, to: r.to}
+		case version < capability.ErasureFrames && m.Op == wire.Erase:
+			r.reply <- reply{message: unsupported("erasures"), attempt: r.attempt, to: r.to}
+		case version < capability.ErasureFrames && m.Kind == wire.Erasures: // so its cluster cannot have any
+			r.reply <- reply{message: &wire.Message{Kind: wire.Page}, attempt: r.attempt, to: r.to}
 		case len(out.pending) >= maxPending:
 			failRequest(r, queueFullError(link.name))
 		default:

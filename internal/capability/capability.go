@@ -61,6 +61,7 @@ const (
 	WitnessPings = 11 // a backup that is out of sync and its witness ping each other
 
 	RememberedAuth = 12 // the cluster state records that gateways must ask for tokens
+	Erasures       = 12 // a shard can have erasures
 )
 
 // Capabilities of a connection, which has those of the version that it has negotiated. Kinds and fields are those of
@@ -93,4 +94,5 @@ const (
 
 	PagePositions = 12 // the position in the log that a Page reflects
 	AuthFrames    = 12 // Message.Auth
+	ErasureFrames = 12 // the operation Erase, and the kind Erasures
 )

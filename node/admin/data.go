@@ -200,6 +200,9 @@ func handleWAL(wiring *bus.Wiring, args []string) any {
 				op = "release"
 			}
 		}
+		if shard.IsErasure(e.ID) {
+			op = "erase"
+		}
 		list = append(list, entryResponse{LSN: e.LSN, Epoch: e.Epoch, Op: op, ID: e.ID,
 			Request: hex.EncodeToString(e.Request[:])})
 	}

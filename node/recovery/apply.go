@@ -122,6 +122,8 @@ func savedState(p Plan) []views.SavedEntry {
 // (rule R74).
 func versionBehind(format int) uint64 {
 	switch {
+	case format >= store.ErasureFormat:
+		return capability.Erasures
 	case format >= store.SparseIndexFormat:
 		return capability.SparseIndexes
 	case format >= store.FieldIndexFormat:

@@ -33,6 +33,14 @@ type sweepHistory struct {
 	// The last sweep of all reservations.
 	sweptAt int64         // in ns on the node's clock; before the first sweep, the start of the loop
 	kept    unique.Counts // what it has left; forgotten when the constraints change
+
+	erasures uint64 // the last sweep has found; a replica counts them as reservations
+}
+
+// swept is the result of a sweep.
+type swept struct {
+	kept     uint64 // the reservations that it has examined and left
+	erasures uint64
 }
 
 // RunSweeper removes stale reservations from the shards that this node leads (rule R73). It only saves space: a stale
@@ -58,18 +66,18 @@ func RunSweeper(wiring *Wiring, requests <-chan bus.SweepRequest) {
 			scanned := openScan(wiring, s, task.info.State.Log.Applied)
 
 			var cursor store.Cursor
-			var kept uint64
+			var found swept
 			err := errNotCurrent
 			if (scanned.Leads || scanned.View.InSync) && isIntact(&scanned) {
 				cursor, err = store.NewCursor(scanned.Scan)
 			}
 			if err == nil {
-				kept, err = sweep(wiring, &task, scanned.Scan, cursor)
+				found, err = sweep(wiring, &task, scanned.Scan, cursor)
 			}
 			store.CloseScan(scanned.Scan)
 
 			if err == nil { // otherwise a routine sweep is still due at the next tick
-				recordSweep(&histories[s], &task, kept)
+				recordSweep(&histories[s], &task, found)
 			}
 			if task.done != nil {
 				task.done <- err
@@ -92,7 +100,7 @@ func planRoutine(wiring *Wiring, histories []sweepHistory) (tasks []sweepTask) {
 			h.kept = unique.Counts{}
 		}
 
-		counts := unique.Counts{Reserved: info.Reserved, Users: info.Users}
+		counts := unique.Counts{Reserved: info.Reserved - min(info.Reserved, h.erasures), Users: info.Users}
 		allDue := unique.SweepDue(counts, h.kept, len(constraints.List), info.Now-h.sweptAt)
 		leads := info.State.Known && info.State.View.Leader == wiring.Self
 		if leads && (allDue || constraintsChanged) {
@@ -116,29 +124,32 @@ func planRequested(wiring *Wiring, request bus.SweepRequest) []sweepTask {
 	return nil
 }
 
-// recordSweep notes a successful sweep, which has kept that many reservations.
-func recordSweep(h *sweepHistory, task *sweepTask, kept uint64) {
-	h.revision = task.revision
+// recordSweep notes a successful sweep.
+func recordSweep(h *sweepHistory, task *sweepTask, found swept) {
+	h.revision, h.erasures = task.revision, found.erasures
 	if !task.onlyShared {
 		h.sweptAt = host.Clock()
-		h.kept = unique.Counts{Reserved: kept, Users: task.info.Users}
+		h.kept = unique.Counts{Reserved: found.kept, Users: task.info.Users}
 	}
 }
 
-// sweep deletes the stale reservations in a scan. It returns how many reservations it has examined and kept.
-func sweep(wiring *Wiring, task *sweepTask, scan store.Scan, cursor store.Cursor) (kept uint64, err error) {
+// sweep deletes the stale reservations in a scan.
+func sweep(wiring *Wiring, task *sweepTask, scan store.Scan, cursor store.Cursor) (found swept, err error) {
 	for left := cursor.Reserved; left > 0 && err == nil; {
 		var records []shard.Record
 		records, cursor, err = store.ReadUsers(scan, cursor, int(min(left, batchRecords)), batchBytes)
 		if err != nil {
 			bus.ReportReadError(wiring.Node, wiring.Replicas, task.info.State.Shard, scan, err, store.IsCorruption(err))
-			return 0, err
+			return swept{}, err
 		}
 		left -= uint64(len(records))
 
 		var jobs []unique.Job
 		for _, r := range records {
-			if shard.IsReservation(r.ID) && (!task.onlyShared || len(shard.ReservationOf(&r).Owners) > 1) {
+			switch {
+			case shard.IsErasure(r.ID):
+				found.erasures++
+			case shard.IsReservation(r.ID) && (!task.onlyShared || len(shard.ReservationOf(&r).Owners) > 1):
 				jobs = append(jobs, unique.Sweep(r))
 			}
 		}
@@ -147,10 +158,10 @@ func sweep(wiring *Wiring, task *sweepTask, scan store.Scan, cursor store.Cursor
 		results, err = runAll(wiring, jobs)
 		for i := range results {
 			if len(results[i].Holders) > 0 {
-				kept++
+				found.kept++
 			}
 		}
 	}
 
-	return kept, err
+	return found, err
 }

@@ -177,7 +177,8 @@ func awaitResponses(conn *bus.Conn) {
 // sent, so reading stops while too many requests are in flight. It returns false if the connection ends meanwhile.
 func admitFrame(conn *bus.Conn, m *wire.Message) bool {
 	switch m.Kind {
-	case wire.Get, wire.Write, wire.Count, wire.CountBy, wire.List, wire.ListBy, wire.Search, wire.Changes:
+	case wire.Get, wire.Write, wire.Count, wire.CountBy, wire.List, wire.ListBy, wire.Search, wire.Changes,
+		wire.Erasures:
 		select {
 		case conn.Slots <- struct{}{}:
 		case <-conn.Done:

@@ -29,6 +29,8 @@ func serveList(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, con
 	start, read := walk.StartPage, walk.ReadPage
 	switch {
 	case m.Kind == wire.List: // no filter, so no index
+	case m.Kind == wire.Erasures:
+		start, read = walk.StartErasures, walk.ReadErasures
 	case shard.IndexFor(&filter) == shard.EmailIndex:
 		purpose = bus.ScanEmail
 		start, read = walk.StartEmail, walk.ReadFiltered

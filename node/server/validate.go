@@ -28,7 +28,7 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, conn *bus.Conn, m *wi
 	var err error
 	switch m.Kind {
 	case wire.Ping, wire.Echo, wire.Get, wire.Write:
-	case wire.List:
+	case wire.List, wire.Erasures:
 		err = checkLimit(m)
 	case wire.Search:
 		err = cmp.Or(checkLimit(m), checkSearchSet(m))
@@ -168,7 +168,7 @@ func isFromNode(conn *bus.Conn) bool { return conn.Peer >= 0 }
 // isRequestForOneShard reports whether a kind of frame is a client's request for the shard in Message.Shard.
 func isRequestForOneShard(kind wire.Kind) bool {
 	switch kind {
-	case wire.Get, wire.Write, wire.List, wire.ListBy, wire.Search:
+	case wire.Get, wire.Write, wire.List, wire.ListBy, wire.Search, wire.Erasures:
 		return true
 	}
 

@@ -53,8 +53,12 @@ func checkWrite(conn *bus.Conn, m *wire.Message) error {
 			return fmt.Errorf("the operations replace, reserve and fence need a connection with protocol version %d",
 				capability.AttributeFrames)
 		}
+	case wire.Erase:
+		if conn.Direct || conn.Codec.Version() < capability.ErasureFrames {
+			return fmt.Errorf("the operation erase needs a gateway with protocol version %d", capability.ErasureFrames)
+		}
 	default:
-		return fmt.Errorf("expected a write operation from 1 to 6, found %d", m.Op)
+		return fmt.Errorf("expected a write operation from 1 to 7, found %d", m.Op)
 	}
 
 	if m.Record.Created < 0 || m.Record.Created > shard.MaxTime {

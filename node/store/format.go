@@ -37,8 +37,12 @@ const FieldIndexFormat = 9
 // FieldIndexFormat. In addition, an index may be sparse, and may be on a nested attribute.
 const SparseIndexFormat = 10
 
+// ErasureFormat is the format of a directory whose cluster has activated capability.Erasures. It includes
+// SparseIndexFormat. In addition, a shard may have erasures, and Raft's state has what that protocol version added.
+const ErasureFormat = 11
+
 // NewestFormat is the highest format that this build opens.
-const NewestFormat = SparseIndexFormat
+const NewestFormat = ErasureFormat
 
 // MigratableFormat is the earlier released format, which "node migrate" converts to Format.
 const MigratableFormat = 2
