@@ -27,6 +27,7 @@ type nodesCommands struct {
 	Rebalance  changeFlags     `cmd:"" help:"Move replicas so that each shard is in two zones."`
 	Cancel     changeFlags     `cmd:"" help:"Undo the running operation."`
 	SetAddress setAddressFlags `cmd:"" help:"Change the address at which a node is dialled."`
+	Forget     forgetFlags     `cmd:"" help:"Declare that the data directory of a removed node is gone, so that purges stop naming it."`
 }
 
 // exitCancelled is the exit code of --wait if the operation was undone.
@@ -114,6 +115,11 @@ type setAddressFlags struct {
 	changeFlags
 }
 
+// forgetFlags are the flags of "tandem nodes forget".
+type forgetFlags struct {
+	Name string `arg:"" help:"The removed node."`
+}
+
 // Run runs a subcommand of "tandem nodes". It prints the nodes, or requests a change and prints its plan. It then
 // prints the next step, and follows the operation if the flags say so.
 func (nodes nodesCommands) Run(std command.Streams, parsed *kong.Context) error {
@@ -124,6 +130,13 @@ func (nodes nodesCommands) Run(std command.Streams, parsed *kong.Context) error 
 	}
 
 	out := printer{std, nodes.Output == "json"}
+	if parsed.Selected().Name == "forget" {
+		if err := httpapi.ForgetNode(gateway, nodes.Forget.Name); err != nil {
+			return requestFailure(err)
+		}
+		return printResult(out, map[string]string{"forgotten": nodes.Forget.Name}, nodes.Forget.Name+" is forgotten.\n", "")
+	}
+
 	waits := flags.waits(false)
 	var cluster api.ClusterNodes
 	if isChange {

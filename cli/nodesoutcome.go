@@ -77,7 +77,8 @@ func directoryAdvice(name string, removed []api.RemovedNode) string {
 		return fmt.Sprintf("The gateway cannot say whether the data directory of %s is still needed. Keep it "+
 			deletionCondition, name, proc.Program())
 	case removed[at].Deletable:
-		return name + " can be stopped and its data directory deleted.\n"
+		return fmt.Sprintf("%s can be stopped and its data directory deleted. Then run \"%s nodes forget %[1]s\".\n",
+			name, proc.Program())
 	}
 
 	text := name + " has left the cluster, but keep its data directory:\n"
@@ -94,8 +95,8 @@ func removedText(removed []api.RemovedNode) (text string) {
 		text += directoryAdvice(n.Name, removed)
 	}
 
-	return text + fmt.Sprintf("A gateway that restarts forgets removed nodes. Keep the data directory of any that is "+
-		"not listed "+deletionCondition, proc.Program())
+	return text + fmt.Sprintf("Keep the data directory of any removed node that is not listed "+deletionCondition,
+		proc.Program())
 }
 
 func nodeNames(cluster api.ClusterNodes) (names []string) {

@@ -38,11 +38,11 @@ const (
 
 // Help returns the details that kong prints for the command.
 func (purgeFlags) Help() string {
-	return "Removes deleted users, and earlier values of changed ones, from the files of all nodes that are in the " +
-		"cluster, and from the gateway's aggregators. It waits for the result, usually for 20 s or more, and reports " +
-		"on each. Exit code: 0 all are purged, 1 a node is not purged, 2 all nodes purged, but the data may remain in " +
-		"an aggregator, in retained events or in the listed paths, such as set-aside stores and dropped copies that " +
-		"are still needed, 3 the gateway cannot be queried."
+	return "Removes deleted users, and earlier values of changed ones, from the files of all nodes, and from the " +
+		"gateway's aggregators. It waits for the result, usually for 20 s or more, and reports on each. Exit code: 0 " +
+		"all are purged, 1 a node of the cluster is not purged, 2 those are purged, but the data may remain on a " +
+		"removed node, in an aggregator, in retained events or in the listed paths, such as set-aside stores and " +
+		"dropped copies that are still needed, 3 the gateway cannot be queried."
 }
 
 // Run runs "tandem purge".
@@ -87,14 +87,20 @@ func awaitPurge(gateway httpapi.Client, flags purgeFlags, log io.Writer) (api.Cl
 
 		failures = 0
 		latest.Nodes = mergePurge(known.Nodes, latest.Nodes, log)
+		latest.Removed = mergePurge(known.Removed, latest.Removed, log)
 		latest.Aggregators = mergePurge(known.Aggregators, latest.Aggregators, log)
 		known = latest
 
 		isRunning := func(n api.NodePurge) bool { return n.State == space.PurgeRunning }
-		if !slices.ContainsFunc(slices.Concat(known.Nodes, known.Aggregators), isRunning) || !time.Now().Before(deadline) {
+		if !slices.ContainsFunc(allPurged(known), isRunning) || !time.Now().Before(deadline) {
 			return known, nil
 		}
 	}
+}
+
+// allPurged returns every process that a purge asks, beginning with the cluster's nodes.
+func allPurged(p api.ClusterPurge) []api.NodePurge {
+	return slices.Concat(p.Nodes, p.Removed, p.Aggregators)
 }
 
 // mergePurge returns the nodes' latest purge reports, and logs each node's progress if it has changed. A node that has
@@ -123,7 +129,7 @@ func printPurge(out io.Writer, result api.ClusterPurge) {
 	fmt.Fprintln(table, "NODE\tSTATE\tDETAIL")
 
 	purged := 0
-	for i, n := range slices.Concat(result.Nodes, result.Aggregators) {
+	for i, n := range allPurged(result) {
 		if n.State == space.PurgeDone && i < len(result.Nodes) {
 			purged++
 		}
@@ -162,7 +168,7 @@ func purgeExitCode(result api.ClusterPurge) int {
 			code = exitNotCovered
 		}
 	}
-	for _, a := range result.Aggregators {
+	for _, a := range slices.Concat(result.Removed, result.Aggregators) {
 		if a.State != space.PurgeDone || len(a.NotCovered) > 0 {
 			code = exitNotCovered
 		}

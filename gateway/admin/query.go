@@ -81,7 +81,7 @@ func usedSlots(slots []shard.Slot) []shard.Slot {
 }
 
 // askEach calls ask for all slots concurrently, and returns the results in the order of the slots.
-func askEach[T any](slots []shard.Slot, ask func(shard.Slot) T) []T {
+func askEach[S, T any](slots []S, ask func(S) T) []T {
 	results := make([]T, len(slots))
 
 	var asking sync.WaitGroup

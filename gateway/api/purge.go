@@ -3,6 +3,7 @@ package api
 // ClusterPurge is the response to PUT /purge/{id}.
 type ClusterPurge struct {
 	Nodes       []NodePurge `json:"nodes"`
+	Removed     []NodePurge `json:"removed,omitempty"`     // the nodes that have left, and are not forgotten
 	Aggregators []NodePurge `json:"aggregators,omitempty"` // those in the gateway's --aggregators
 }
 

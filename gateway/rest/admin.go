@@ -51,7 +51,10 @@ func servePurge(service *Service, c *call) response {
 		return problem(api.CodeInvalidParameter, err.Error())
 	}
 
-	progress := admin.Purge(clusterOf(service), c.pathID)
+	progress, emptied := admin.Purge(clusterOf(service), c.pathID)
+	for _, store := range emptied {
+		changeState(service, forgetCommand(store)) // after a failure, the next purge names the node again
+	}
 	progress.Aggregators = forward.Purge(service.Aggregators, c.pathID)
 
 	return jsonResponse(progress)

@@ -2,12 +2,14 @@ package rest
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 
 	strictjson "github.com/go-json-experiment/json"
 
 	"tandem/gateway/admin"
 	"tandem/gateway/api"
+	"tandem/wire/textapi"
 )
 
 const nodesPath = "/admin/nodes"
@@ -39,6 +41,28 @@ func serveNodes(service *Service, c *call) response {
 
 	return jsonResponse(nodes)
 }
+
+// forgetNode handles DELETE /admin/nodes/{name}.
+func forgetNode(service *Service, c *call) response {
+	survey := admin.SurveyNodes(clusterOf(service), admin.Change{})
+	if survey.Latest == nil {
+		return problem(api.CodeUnavailable, admin.NodeSilence(survey))
+	}
+
+	resp := problem(api.CodeChangeRefused, fmt.Sprintf("the cluster remembers no removed node named %.80q", c.pathID))
+	for _, store := range survey.Latest.Removed {
+		if store.Name != c.pathID {
+			continue
+		}
+		if resp = changeState(service, forgetCommand(store)); resp.status != http.StatusNoContent {
+			break
+		}
+	}
+
+	return resp
+}
+
+func forgetCommand(store textapi.RemovedStore) string { return fmt.Sprint("FORGET ", store.Store) }
 
 // changeNodes handles POST /admin/nodes. It always sends the change to the cluster as a dry run first, and checks the
 // resulting plan against what the nodes report, such as their free disk space.

@@ -140,7 +140,8 @@ func (r *resizingRig) checkListed(want ...string) {
 	}
 
 	var purged []string
-	for _, n := range admin.Purge(clusterOf(r.service), "1").Nodes {
+	progress, _ := admin.Purge(clusterOf(r.service), "1")
+	for _, n := range progress.Nodes {
 		purged = append(purged, n.Name)
 	}
 	if slices.Sort(purged); !slices.Equal(purged, want) {

@@ -61,6 +61,7 @@ const (
 	WitnessPings = 11 // a backup that is out of sync and its witness ping each other
 
 	RememberedAuth = 12 // the cluster state records that gateways must ask for tokens
+	RemovedStores  = 12 // the cluster state records the stores that have left
 	Erasures       = 12 // a shard can have erasures
 )
 

@@ -91,6 +91,8 @@ var commands = []command{
 		run: handleChange, help: "changes the cluster's nodes; \"tandem nodes\" makes further checks first"},
 	{name: "REJOIN", usage: "REJOIN", who: gatewayRole, when: onceStarted, tool: "tandem nodes add", run: handleRejoin,
 		help: "restarts a node that has left the cluster with a new store, so that it can be added again"},
+	{name: "FORGET", usage: "FORGET store", args: 1, who: gatewayRole, when: onceStarted, tool: "tandem nodes forget",
+		run: changer(checkStore, stepForget, toDrop), help: "takes a store off the list of removed ones, which purges name"},
 
 	// Accepting a loss.
 	{name: "COPIES", usage: "COPIES", who: anyRole, when: onceStarted, long: true, run: handleCopies,

@@ -101,6 +101,9 @@ func handleChange(wiring *bus.Wiring, args []string) any {
 		if upgrades {
 			entry = views.EncodeEntry(views.EntryVersion, capability.Resizes)
 		}
+		if c.Kind == shard.NoOperation && !c.cancel {
+			noteOldAddress(wiring, &state, c.Name, c.Address)
+		}
 		bus.Offer(wiring.Views.Entries, entry)
 	}
 

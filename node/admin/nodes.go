@@ -79,7 +79,7 @@ func connectedNodes(wiring *bus.Wiring) []bool {
 // drains or replaces one. final is the result of shard.Outcome.
 func describeNodes(state *views.State, final shard.Ending) *textapi.Nodes {
 	t := &state.Topology
-	nodes := &textapi.Nodes{Revision: t.Revision, Index: state.Index}
+	nodes := &textapi.Nodes{Revision: t.Revision, Index: state.Index, Removed: describeRemoved(state)}
 	nodes.Zones = shard.JudgeZones(&final.Topology, final.Targets)
 	for _, node := range final.Ring {
 		nodes.Ring = append(nodes.Ring, t.Slots[node].Name)

@@ -62,6 +62,9 @@ const (
 
 	// EntryAuth begins or ends the requirement of tokens; see AuthEntry.
 	EntryAuth
+
+	// EntryWhereabouts records or forgets where a store is; see WhereaboutsEntry.
+	EntryWhereabouts
 )
 
 // EntryRule defines a kind of entry.
@@ -97,7 +100,8 @@ var EntryRules = map[uint64]EntryRule{
 
 	EntryFieldIndex: {Since: capability.FieldIndexes, Apply: applyFieldIndex},
 
-	EntryAuth: {Since: capability.RememberedAuth, Apply: applyAuth},
+	EntryAuth:        {Since: capability.RememberedAuth, Apply: applyAuth},
+	EntryWhereabouts: {Since: capability.RemovedStores, Apply: applyWhereabouts},
 }
 
 // entryNumbers prefixes the numbers of an entry with its format and kind.

@@ -18,7 +18,7 @@ import (
 var update = flag.Bool("update", false, "write the golden bytes instead of comparing with them")
 
 // goldenKinds is how many kinds of entry goldenBytes covers.
-const goldenKinds = 15
+const goldenKinds = 16
 
 func goldenMembers() []uint64 {
 	return []uint64{
@@ -58,6 +58,7 @@ func goldenBytes() map[string][]byte {
 
 	guarded := withFields(healing)
 	guarded.Auth = shard.Auth{Revision: 7, Required: true}
+	guarded.Whereabouts = []Whereabouts{{9, "db-3", "db-3:7400"}, {10, "db-4", "[::1]:7400"}}
 
 	return map[string][]byte{
 		"entry-views":           packNumbers(proposalEntry(proposals)),
@@ -75,6 +76,7 @@ func goldenBytes() map[string][]byte {
 		"entry-checkpoint":      EncodeEntry(EntryCheckpoint, members[1], start.Nonce, 9),
 		"entry-field-index":     IndexEntry(7, "attributes.org", true),
 		"entry-auth":            AuthEntry(shard.Auth{Revision: 7}, true),
+		"entry-whereabouts":     WhereaboutsEntry(guarded.Whereabouts[0]),
 		"state-auth":            encode(guarded),
 		"entry-raft":            raftEntry,
 		"hard-checkpoint":       marshal(hard),

@@ -167,7 +167,7 @@ func sameContent(a, b *State) bool {
 		slices.Equal(a.Members, b.Members) && slices.Equal(a.Starts, b.Starts) && slices.Equal(a.Speaks, b.Speaks) &&
 		slices.Equal(a.Replaced, b.Replaced) && a.Topology.Revision == b.Topology.Revision &&
 		a.IndexRevision == b.IndexRevision && a.Constraints.Revision == b.Constraints.Revision &&
-		a.Private.Revision == b.Private.Revision && a.Auth == b.Auth &&
+		a.Private.Revision == b.Private.Revision && a.Auth == b.Auth && slices.Equal(a.Whereabouts, b.Whereabouts) &&
 		slices.Equal(a.Topology.Zones, b.Topology.Zones)
 }
 

@@ -105,6 +105,7 @@ func inherit(state, known *State, epoch uint64) {
 	if known.Auth.Revision > 0 {
 		state.Auth = shard.Auth{Revision: epoch, Required: known.Auth.Required}
 	}
+	state.Whereabouts = known.Whereabouts
 
 	// Every store that the recovery leaves out counts as replaced. The marks of earlier recoveries are kept too, except
 	// that of a recovery after which the store has applied no entry.

@@ -37,8 +37,9 @@ const (
 	progressFormat    = 9  // the checkpoints and tenures
 	fieldsFormat      = 10 // the name in each slot of a field index
 	authFormat        = 11 // whether tokens are required
+	whereaboutsFormat = 12 // where one store is; the section repeats
 
-	newestFormat = authFormat
+	newestFormat = whereaboutsFormat
 )
 
 // stateNumbers encodes a state.
@@ -96,6 +97,10 @@ func stateNumbers(state State) []uint64 {
 
 // sectionNumbers encodes the sections that precede the constraints.
 func sectionNumbers(state *State) (numbers []uint64) {
+	for _, w := range state.Whereabouts {
+		numbers = appendWhereabouts(append(numbers, whereaboutsFormat), w)
+	}
+
 	if state.Auth.Revision > 0 {
 		numbers = append(numbers, authFormat, state.Auth.Revision, numberOf(state.Auth.Required))
 	}
@@ -194,6 +199,10 @@ func readState(data []byte, l shard.Layout) (State, error) {
 
 // readSections is the inverse of sectionNumbers. If a section is malformed, it leaves no numbers in r.
 func readSections(r *reader, shards int) (state State) {
+	for accept(r, whereaboutsFormat) {
+		state.Whereabouts = append(state.Whereabouts, readWhereabouts(r))
+	}
+
 	if accept(r, authFormat) {
 		state.Auth = shard.Auth{Revision: next(r), Required: next(r) == 1}
 	}

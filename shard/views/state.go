@@ -60,6 +60,7 @@ type State struct {
 	Constraints shard.Constraints
 	Private     shard.Private
 	Auth        shard.Auth
+	Whereabouts []Whereabouts // at most one for each store
 
 	// These are nil before capability.Checkpoints.
 	Checkpoints []Checkpoint   // at most one for each node

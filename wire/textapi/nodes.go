@@ -11,6 +11,15 @@ type Nodes struct {
 	Operation *Operation `json:"operation,omitempty"`
 
 	Zones []shard.ZoneRisk `json:"zones,omitempty"` // as they will be after the running operation
+
+	Removed []RemovedStore `json:"removed,omitempty"`
+}
+
+// RemovedStore is a store that has left the cluster, but may still have users.
+type RemovedStore struct {
+	Store   uint64 `json:"store,string"`
+	Name    string `json:"name"`
+	Address string `json:"address"`
 }
 
 // Node describes one node of the cluster.

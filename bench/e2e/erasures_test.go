@@ -1,0 +1,70 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"testing"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+// erasedHashes returns the hashes in the erasures of all shards, sorted.
+func (c *testCluster) erasedHashes() (hashes []string) {
+	c.t.Helper()
+	for s := range c.plan.Shards {
+		for after := "0.0"; after != ""; {
+			var page api.ErasurePage
+			body := c.eventually(200, "GET", fmt.Sprintf("%s?shard=%d&after=%s", api.ErasuresPath, s, after), "").body
+			succeed(c.t, json.Unmarshal([]byte(body), &page))
+
+			after = ""
+			if len(page.Erasures) > 0 { // one at a time, to test the cursor
+				e := page.Erasures[0]
+				hashes, after = append(hashes, e.Hash), fmt.Sprint(e.Epoch, ".", e.LSN)
+			}
+		}
+	}
+	slices.Sort(hashes)
+
+	return hashes
+}
+
+func TestErasuresOutlastSweepsAndRepairs(t *testing.T) {
+	t.Parallel()
+	c := startSmall(t, 3)
+	c.expectTandem("index create email --unique", 0)
+
+	var want []string
+	for i := range 30 {
+		id := fmt.Sprint("u", i)
+		if i%3 > 0 { // the others never existed
+			c.eventually(201, "POST", "/api/user", account(id, id+"@example.org", ""))
+		}
+		c.eventually(204, "PUT", api.ErasuresPath+"/"+id, "")
+		c.eventually(404, "GET", "/api/user/"+id, "")
+		want = append(want, shard.ErasureHash(id))
+	}
+	slices.Sort(want)
+	c.eventually(201, "POST", "/api/user", account("u1", "u2@example.org", ""))
+	for _, query := range []string{"shard=6", "shard=x", "after=1", "after=1.2x"} {
+		c.must(400, "GET", api.ErasuresPath+"?"+query, "")
+	}
+
+	// A purge sweeps the reservations. The node that is then rebuilt has the only copy of its shards with db-1.
+	c.expectTandem("purge", 0)
+	c.kill(0)
+	c.wipe(0)
+	c.start(0)
+	c.settle()
+	c.kill(1)
+
+	if got := c.erasedHashes(); !slices.Equal(got, want) {
+		t.Errorf("got the erasures %v, want %v", got, want)
+	}
+	c.expectBody(200, `"u1"`, "GET", "/api/user", "")
+	if n := c.count(); n != 1 {
+		t.Errorf("got %d users, want only the one who took an erased id", n)
+	}
+}
