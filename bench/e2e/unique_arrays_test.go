@@ -20,7 +20,8 @@ func TestElementsAreUniqueAndLookedUp(t *testing.T) {
 
 	scans := map[string]string{}
 	for _, filter := range []string{`L:"g:2"`, `L:"g:3"`, `L="g:2"`, `L="g:3"`, `L:"g:9"`, `L:("g:1" OR "g:2" OR "7")`,
-		`L:"g:1" OR email="b@x"`, `L:"g:1" NOT L:"g:2"`, `L:"g:1" L:"g:2"`, `L:7`, `NOT L:"g:1"`, `L:"g:1" OR group=1`} {
+		`L:"g:1" OR email="b@x"`, `L:"g:1" NOT L:"g:2"`, `L:"g:1" L:"g:2"`, `L:7`, `NOT L:"g:1"`, `L:"g:1" OR group=1`,
+		`L=("g:1" OR "g:3")`, `L="g:1" L="g:2"`, `L!="g:1"`, `L="g:1" L!="g:2"`} {
 		path := "/api/user?filter=" + url.QueryEscape(strings.ReplaceAll(filter, "L", "attributes.logins"))
 		scanned, _ := c.ask("GET", path, "")
 		scans[path] = string(scanned.body)
@@ -30,7 +31,7 @@ func TestElementsAreUniqueAndLookedUp(t *testing.T) {
 	for path, want := range scans {
 		c.expectBody(200, want, "GET", path, "")
 	}
-	c.expectBody(400, "holds an array", "GET", "/api/user/count?strict=true&filter=attributes.logins=%22g:2%22", "")
+	c.expectBody(200, `{"count":1}`, "GET", "/api/user/count?filter=attributes.logins=%22g:2%22", "")
 	c.expectTandem(create+" --ignore-case", 5, "has the constraint attributes.logins+each")
 
 	c.expectBody(409, `"field":"attributes.logins.1"`, "PUT", "/api/user", userWithLogins("c", `["7","g:2"]`))

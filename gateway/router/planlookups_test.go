@@ -52,6 +52,7 @@ func TestAlternativesBecomeLookups(t *testing.T) {
 		"a group for one":             {filter: `email=a OR (group=7 attributes.nick=a)`, nodes: 3, want: 2},
 		"two groups":                  {filter: `group=(1 OR 2) email=a OR attributes.nick=a`, nodes: 3, want: 3},
 		"an element":                  {filter: `attributes.logins:"a"`, nodes: 3, want: 1},
+		"an equal element":            {filter: `attributes.logins=(a OR b)`, nodes: 3, want: 2},
 		"an email or two elements":    {filter: `email=a OR attributes.logins:(a OR b)`, nodes: 3, want: 3},
 		"the most lookups":            {filter: "email=" + anyOf(100), nodes: 20, want: 100},
 		"the most in larger clusters": {filter: "email=" + anyOf(10), nodes: 21, want: 10},

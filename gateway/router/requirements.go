@@ -48,11 +48,10 @@ type requirements struct {
 
 // uniqueValue is a value that a query requires of a unique field.
 type uniqueValue struct {
-	field       string // the constraint, with its options
-	canonical   string // the value, as unique.Canonical returns it
-	term        int    // the index of the term that requires it
-	isVerified  bool   // the constraint can serve a lookup
-	hasElements bool   // the constraint applies to each element of an array
+	field      string // the constraint, with its options
+	canonical  string // the value, as unique.Canonical returns it
+	term       int    // the index of the term that requires it
+	isVerified bool   // the constraint can serve a lookup
 }
 
 // findRequirements returns the requirements of a job's query. Of several unique values, it prefers a verified one.
@@ -94,11 +93,10 @@ func findRequirements(j *Job, uniques []uniqueField) requirements {
 		}
 
 		need.unique = uniqueValue{
-			field:       u.Field,
-			canonical:   unique.Canonical(u.Field, value, need.indexed.Group),
-			term:        i,
-			isVerified:  u.State == shard.Verified,
-			hasElements: shard.HasOption(u.Field, shard.Each),
+			field:      u.Field,
+			canonical:  unique.Canonical(u.Field, value, need.indexed.Group),
+			term:       i,
+			isVerified: u.State == shard.Verified,
 		}
 		if need.unique.isVerified {
 			break

@@ -96,4 +96,6 @@ const (
 	PagePositions = 12 // the position in the log that a Page reflects
 	AuthFrames    = 12 // Message.Auth
 	ErasureFrames = 12 // the operation Erase, and the kind Erasures
+
+	ArrayConditions = 12 // every operator of a selection looks into arrays
 )

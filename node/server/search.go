@@ -51,9 +51,10 @@ func serveSearch(node *bus.Node, replicas *bus.Replicas, clients *bus.Clients, p
 		if err == nil {
 			// A raw scan is faster, but may see wiped users, so only an ordinary one proves corruption.
 			const raw, ordinary = true, false
-			hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime), raw)
+			version := conn.Codec.Version()
+			hits, err = walk.SearchPage(scanned.Scan, cursor, q, version, host.Clock()+int64(searchTime), raw)
 			if errors.Is(err, shard.ErrScan) || errors.Is(err, store.ErrValue) {
-				hits, err = walk.SearchPage(scanned.Scan, cursor, q, host.Clock()+int64(searchTime/2), ordinary)
+				hits, err = walk.SearchPage(scanned.Scan, cursor, q, version, host.Clock()+int64(searchTime/2), ordinary)
 			}
 		}
 		<-clients.Scans

@@ -11,8 +11,8 @@ import (
 
 // ValueOf returns what a user has in the field of the index with a valid name.
 //
-// The path of a nested attribute may pass through arrays. Comparisons and orders then see no value, and only operators
-// such as ":" see the members at its end. To every operator that an index serves, that is like an array of them:
+// The path of a nested attribute may pass through arrays. An order then sees no value, and operators see the members at
+// its end. To every operator that an index serves, that is like an array of them:
 //
 //	{"a":{"b":1}}                     attributes.a.b is 1
 //	{"a":[{"b":1},{"b":[2,3]},{}]}    attributes.a.b is [1,2,3]
@@ -42,12 +42,12 @@ func ValueOf(name string, user *shard.Record) search.FieldValue {
 		}
 
 		keys := strings.Split(`"`+strings.ReplaceAll(below, ".", `":."`)+`":`, ".") // each as JSON, with its colon
-		plain := search.AppendValues(make([]string, 0, 1), member, keys, false)
+		plain, _ := search.AppendValues(make([]string, 0, 1), member, keys, false)
 		if len(plain) > 0 {
 			value = plain[0]
 			break
 		}
-		members := search.AppendValues(make([]string, 0, 8), member, keys, true)
+		members, _ := search.AppendValues(make([]string, 0, 8), member, keys, true)
 		if len(members) > 0 {
 			value = "[" + strings.Join(members, ",") + "]"
 		}

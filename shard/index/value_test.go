@@ -58,7 +58,7 @@ func drawJSON(rng *rand.Rand, depth int) string {
 }
 
 // A nested index can be read like a top-level one only if no comparison, member or key tells the two apart.
-// NotEqual does, since it holds for an array, but no index serves it.
+// NotEqual does, since it holds for an array without such a member, but no index serves it.
 func TestANestedAttributeMatchesLikeItsIndexedValue(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	terms := []search.Term{{Op: search.Equal, Value: `1`}, {Op: search.Less, Value: `2`},

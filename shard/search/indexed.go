@@ -177,12 +177,12 @@ func Proves(m *Matcher, field, value string) bool {
 		switch {
 		case s.Field != field || !comparesKeys:
 			return false
-		case s.operator.members && bytes.Equal(key, s.key):
-			advance = s.Then
-		case s.operator.members, isElement: // that depends on the other elements, or on the spelling
+		case testsSpelling(s.Op) && !bytes.Equal(key, s.key): // a key does not show the spelling
 			return false
-		case s.operator.test(s, key, ""):
+		case s.operator.test(s, key, "") && (!isElement || (s.members && s.Op != NotEqual)):
 			advance = s.Then
+		case isElement: // that depends on the other elements
+			return false
 		}
 
 		if advance == 0 {

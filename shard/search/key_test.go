@@ -85,7 +85,7 @@ func TestPathsAgreeWithADecoder(t *testing.T) {
 			want = append(want, string(encoded))
 		}
 
-		got := AppendValues(nil, FromKey(string(attributes), path[0]), path[1:], members)
+		got, _ := AppendValues(nil, FromKey(string(attributes), path[0]), path[1:], members)
 		if !slices.Equal(got, want) {
 			t.Fatalf("%s in %s, members %v: got %s, want %s", path, attributes, members, got, want)
 		}

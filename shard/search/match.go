@@ -29,6 +29,7 @@ type step struct {
 	Term
 	operator Operator
 	caseless bool     // replaces the flag in Op
+	members  bool     // an array stands for its elements
 	path     []string // the keys of an attribute, each as JSON and with its colon; nil for any other field
 	key      []byte   // of the term's value, in the form in which Matches makes the keys of the field
 }
@@ -68,6 +69,7 @@ func NewMatcher(q *Query) *Matcher {
 		case t.Op == Contains:
 			s.key = AppendFolded(nil, string(s.key[1:]))
 		case t.Field[0] == '"': // an attribute
+			s.members = t.Op != rankUser
 			for name := range strings.SplitSeq(t.Field, pathSeparator) {
 				s.path = append(s.path, name+":")
 			}
@@ -119,7 +121,14 @@ func Matches(m *Matcher, user *shard.Record) bool {
 
 		default: // an attribute, of whose values one must pass the test
 			member := FromKey(attributesFor(s, user), s.path[0])
-			m.values = AppendValues(m.values[:0], member, s.path[1:], s.operator.members)
+			var inArray bool
+			m.values, inArray = AppendValues(m.values[:0], member, s.path[1:], s.members)
+
+			test := s.operator.test
+			lacksElement := inArray && s.Op == NotEqual // then none may pass instead
+			if lacksElement {
+				test = equals
+			}
 			for _, value := range m.values {
 				if s.Op == Present {
 					holds = !isEmpty(value)
@@ -128,12 +137,13 @@ func Matches(m *Matcher, user *shard.Record) bool {
 					if s.caseless && m.key[0] == stringKey {
 						m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, string(m.key[1:]), 0)...)
 					}
-					holds = !onlyRanks && value != "null" && s.operator.test(s, m.key, value)
+					holds = !onlyRanks && value != "null" && test(s, m.key, value)
 				}
 				if holds {
 					break
 				}
 			}
+			holds = holds != lacksElement
 			clear(m.values) // the user may be in RocksDB's memory
 		}
 

@@ -11,7 +11,8 @@ import (
 // Op is the operator of a term, as it is sent to a node.
 type Op = uint8
 
-// The operators. A missing value satisfies none. The first three are bits, so Less|Equal is one too.
+// The operators. A missing value satisfies none. An array, also on the path to a value, satisfies one if an element does,
+// except that it satisfies NotEqual if it fails Equal. The first three are bits, so Less|Equal is one too.
 const (
 	Less         Op = 1
 	Equal        Op = 2
@@ -48,8 +49,7 @@ type Operator struct {
 	Family Family
 	Since  uint64 // the first protocol version whose nodes know it; 0 for an unknown Op
 
-	folds   bool // it ignores case if the field's unique constraint does
-	members bool // it also looks at the members of arrays
+	folds bool // it ignores case if the field's unique constraint does
 
 	// test is given a user's value as a key (see appendKey), and for an attribute also as JSON. A key's first
 	// byte is its type. In a caseless step, a letter and its accents are separate characters (NFD).
@@ -64,10 +64,10 @@ var Operators = []Operator{
 	{Op: Less | Equal, Name: "<=", Family: Ordering, Since: capability.Selections, test: isInOrder},
 	{Op: Greater, Name: ">", Family: Ordering, Since: capability.Selections, test: isInOrder},
 	{Op: Greater | Equal, Name: ">=", Family: Ordering, Since: capability.Selections, test: isInOrder},
-	{Op: Has, Name: ":", Family: Equality, Since: capability.Selections, folds: true, members: true, test: equals},
-	{Op: Present, Family: Equality, Since: capability.Selections, members: true, test: isPresent},
-	{Op: HasText, Family: Equality, Since: capability.Selections, folds: true, members: true, test: isSpeltAlike},
-	{Op: HasLooseText, Family: Equality, Since: capability.Selections, folds: true, members: true, test: isSpeltAlike},
+	{Op: Has, Name: ":", Family: Equality, Since: capability.Selections, folds: true, test: equals},
+	{Op: Present, Family: Equality, Since: capability.Selections, test: isPresent},
+	{Op: HasText, Family: Equality, Since: capability.Selections, folds: true, test: isSpeltAlike},
+	{Op: HasLooseText, Family: Equality, Since: capability.Selections, folds: true, test: isSpeltAlike},
 	{Op: Contains, Family: Words, Since: capability.Selections}, // it has no field, so Matches tests it
 	{Op: StartsWith, Name: "starts_with", Family: Function, Since: capability.Affixes, folds: true, test: startsWith},
 	{Op: EndsWith, Name: "ends_with", Family: Function, Since: capability.Affixes, folds: true, test: endsWith},
@@ -83,6 +83,8 @@ func OperatorOf(op Op) Operator {
 
 	return Operator{}
 }
+
+func testsSpelling(op Op) bool { return op == HasText || op == HasLooseText }
 
 func equals(s *step, key []byte, _ string) bool { return bytes.Equal(key, s.key) }
 

@@ -91,11 +91,12 @@ func nesting(c byte) int {
 
 // AppendValues appends the values that lie under a path of further names in text, a result of FromKey. With members, an
 // array under a key stands for its elements. An object at the end of the path may be cut to its first two bytes.
+// inArray reports whether it has entered an array.
 //
 //	text                     path  members  values
 //	:{"b":[1,2]}}            "b":  false    [1,2]
 //	:[{"b":1},{"b":[2,3]}]}  "b":  true     1, 2 and 3
-func AppendValues(values []string, text string, path []string, members bool) []string {
+func AppendValues(values []string, text string, path []string, members bool) (_ []string, inArray bool) {
 	entered := 0 // the objects and arrays that are open
 	objects := 0 // the objects among those; the keys of the innermost are compared with path[objects-1]
 
@@ -109,10 +110,11 @@ func AppendValues(values []string, text string, path []string, members bool) []s
 		case text[1] == '{' && objects < len(path), // enter an object on the path
 			text[1] == '[' && members && before == ':': // or an array, unless it is an element itself
 			objects += nesting(text[1])
+			inArray = inArray || text[1] == '['
 			entered++
 			text = text[1:]
 		case text[1] == '{' && entered == 0: // it only matters whether an object is empty, so leave it unread
-			return append(values, text[1:3])
+			return append(values, text[1:3]), false
 		default: // skip a member that is off the path, or take a value at its end
 			item, rest := attributes.Next(text)
 			isName := rest[0] == ':'
@@ -125,5 +127,5 @@ func AppendValues(values []string, text string, path []string, members bool) []s
 		}
 	}
 
-	return values
+	return values, inArray
 }

@@ -14,7 +14,8 @@ var (
 	long    = strings.Repeat("L", maxRankedBytes-1)
 	scalars = []string{`false`, `true`, `-1.5`, `-1`, `0`, `12`, `1.2e1`, `12.5`, `""`, `"12"`, `"a"`, `"a\u0000"`, `"a b"`,
 		`"a+b"`, `"ab"`, `"b"`, `"` + long + `"`, `"` + long + `a"`, `"` + long + `ab"`, `"` + long + `ac"`}
-	containers = []string{`null`, `[]`, `{}`, `["a",12,"a",null,["b"]]`, `[true,"a+b"]`, `{"a":1,"12":[2]}`, `[{"b":1},"ab"]`,
+	containers = []string{`null`, `[]`, `{}`, `["a",12,"a",null,["b"]]`, `[true,"a+b"]`, `[-1.5,"` + long + `ab"]`,
+		`{"a":1,"12":[2]}`, `[{"b":1},"ab"]`,
 		`[` + strings.Repeat(`"x",`, MaxIndexValues) + `"a"]`, crowded()}
 )
 
@@ -95,9 +96,10 @@ func TestRangesLeaveOutOtherValues(t *testing.T) {
 		terms []Term
 		want  []string
 	}{
-		{all(test(org, Equal, `12.0`)), []string{`12`, `1.2e1`}},
-		{all(test(org, Greater, `-1`), test(org, Less, `12.5`)), []string{`0`, `12`, `1.2e1`}},
-		{all(test(org, StartsWith, `"a"`)), []string{`"a"`, `"a\u0000"`, `"a b"`, `"a+b"`, `"ab"`}},
+		{all(test(org, Equal, `12.0`)), []string{`12`, `1.2e1`, `["a",12,"a",null,["b"]]`, crowded()}},
+		{all(test(org, Greater, `-1`), test(org, Less, `12.5`)), []string{`0`, `12`, `1.2e1`,
+			`["a",12,"a",null,["b"]]`, crowded()}},
+		{all(test(org, StartsWith, `"ab"`)), []string{`"ab"`, `[{"b":1},"ab"]`, crowded()}},
 		{all(test(org, HasLooseText, `"a+b"`)), []string{`"a b"`, `"a+b"`, `[true,"a+b"]`, crowded()}},
 	} {
 		ranges := rangesOf(c.terms)
