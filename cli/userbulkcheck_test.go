@@ -65,6 +65,10 @@ func TestOrdinaryCleanUpsAndTheirRepeatsAreNotStopped(t *testing.T) {
 		`$app<"2.0"`:                                     "",
 		`NOT $plan=("pro" OR "team")`:                    "",
 		`NOT $roles:"admin"`:                             "",
+		`$roles!="admin"`:                                "",
+		`$roles="admin"`:                                 "",
+		`NOT starts_with($roles, "adm")`:                 "",
+		`$links.id=(6 OR 7)`:                             "",
 		`NOT $may:"edit"`:                                "",
 		`NOT $links.provider:"github"`:                   "",
 		`$address.city!="Oslo"`:                          "",
@@ -138,7 +142,7 @@ func TestAnAccidentalMatchStopsABulkWrite(t *testing.T) {
 		`$plan!="tral"`:                           "nearly that",
 		`NOT $plan=("pro" OR "trail")`:            "nearly that",
 		`email!="Joann@exampel.org"`:              "nearly that",
-		`$roles!="admin"`:                         `write NOT attributes.roles:"admin"`,
+		`$roles!="7"`:                             `is a number, but "7" is a text`,
 		`$verified!="true"`:                       `is a boolean, but "true" is a text`,
 		`$zip!="150" AND $zip!=0`:                 `is a number, but "150" is a text`,
 		`$plan!="Pro"`:                            "only in case",
@@ -148,7 +152,7 @@ func TestAnAccidentalMatchStopsABulkWrite(t *testing.T) {
 		`$at>1577836800`:                          "different units",
 		`$verified!=1`:                            "is a boolean",
 		`$address!="Oslo"`:                        "is an object",
-		`NOT starts_with($roles, "adm")`:          "is an array",
+		`NOT starts_with($roles, "adm*")`:         "ordinary characters",
 		`NOT $verfied=true`:                       `attribute "verfied"`,
 		`NOT $address.ctiy="Oslo"`:                `attribute "address.ctiy"`,
 		`ann@example.org`:                         `email="ann@example.org"`,
@@ -175,16 +179,7 @@ func TestOneOddUserOnALaterPageStopsABulkWrite(t *testing.T) {
 	expectMention(t, trusted, "1001 deleted")
 }
 
-func TestTheGatewaysDoubtStandsIfTheCommandHasNone(t *testing.T) {
-	t.Parallel()
-	r := newBulkRig(t, 0)
-	putUntidyUsers(r)
-
-	out := runJob(t, command.Failed, r.URL, `$roles!=true AND $roles!=false AND $roles!="admin"`, "")
-	expectMention(t, out, "--trust-filter")
-}
-
-func TestTrustOverrulesTheGatewaysDoubtAboutUsers(t *testing.T) {
+func TestTrustOverrulesADoubtAboutTypes(t *testing.T) {
 	t.Parallel()
 	r := newBulkRig(t, 0)
 	putUntidyUsers(r)
@@ -204,26 +199,5 @@ func TestBulkSampleShowsOnlyTheNamedValues(t *testing.T) {
 	}
 	if strings.Contains(out, "Bergen") {
 		t.Errorf("got an address, which neither the filter nor the patch names:\n%s", out)
-	}
-}
-
-func TestABulkWriteWithoutMatchesPointsToArrays(t *testing.T) {
-	t.Parallel()
-	r := newBulkRig(t, 0)
-	putUntidyUsers(r)
-
-	for name, c := range map[string]struct {
-		filter  string
-		hasNote bool
-	}{
-		"an element":              {filter: `$roles="admin"`, hasNote: true},
-		"a member of an element":  {filter: `$links.id=(6 OR 7)`, hasNote: true},
-		"a value that nobody has": {filter: `$roles="owner"`, hasNote: false},
-		"a value outside arrays":  {filter: `$plan="pro" AND group=9`, hasNote: false},
-	} {
-		out := runJob(t, 0, r.URL, c.filter, "")
-		if got := strings.Contains(out, "write : instead"); got != c.hasNote {
-			t.Errorf("%s: has the note: got %t, want %t:\n%s", name, got, c.hasNote, out)
-		}
 	}
 }

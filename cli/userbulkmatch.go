@@ -19,7 +19,6 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/shard/attributes"
-	"tandem/shard/search"
 )
 
 const sampleUsers = 10
@@ -84,31 +83,11 @@ func newFinder(gateway httpapi.Client, log io.Writer, failure *error) func(filte
 	return func(filter string) bool {
 		if _, isKnown := answers[filter]; !isKnown && *failure == nil {
 			var page httpapi.Page
-			query := url.Values{"filter": {filter}, "fields": {"id"}}
+			query := url.Values{"filter": {filter}, "strict": {"false"}, "fields": {"id"}} // a value may have a *
 			page, _, *failure = bulk.FetchPage(context.Background(), gateway, query, "", 1, log)
 			answers[filter] = len(page.Users) > 0
 		}
 		return answers[filter]
-	}
-}
-
-// noteArrays says if = has missed a value in an array. Otherwise a job that matches nobody would seem to be done.
-func noteArrays(gateway httpapi.Client, conditions []api.Condition, log io.Writer) {
-	var missed []string
-	for _, c := range conditions {
-		for _, term := range c.Terms {
-			if c.Keys != nil && !c.Negated && term.Op == search.Equal {
-				missed = append(missed, fmt.Sprintf("(%s:%s AND NOT %[1]s=%[2]s)", c.Name, term.Value))
-			}
-		}
-	}
-	if len(missed) == 0 {
-		return
-	}
-
-	query := url.Values{"filter": {strings.Join(missed, " OR ")}, "limit": {"1"}, "fields": {"id"}}
-	if page, _ := httpapi.ListUsers(gateway, query); len(page.Users) > 0 { // the result is right without the note
-		fmt.Fprintln(log, "note: a user has such a value inside an array or object; to find it, write : instead of =")
 	}
 }
 
@@ -131,20 +110,10 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 	notes := progress.Notes(display)
 	findsAnybody := newFinder(gateway, notes, &err)
 
-	var refusal error // of a strict query; job.check can name the user instead, and be overruled
 	var page httpapi.Page
 	for limit, more := bulk.MaxPageUsers, true; more; more = page.Next != "" {
 		progress.Set(display, progress.Update{Phase: "matching", Unit: "users", Done: s.Matched})
-		cursor := page.Next
-		page, limit, err = bulk.FetchPage(context.Background(), gateway, query, cursor, limit, notes)
-		if isRefused(err, "filter", api.MissedElement) {
-			return s, nil // as in the repeat of a finished job; noteArrays explains it
-		}
-		if isRefused(err, "filter", api.MissedExclusion) {
-			refusal = err
-			query.Del("strict")
-			page, limit, err = bulk.FetchPage(context.Background(), gateway, query, cursor, limit, notes)
-		}
+		page, limit, err = bulk.FetchPage(context.Background(), gateway, query, page.Next, limit, notes)
 		if err != nil {
 			return s, err
 		}
@@ -186,8 +155,6 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 	s.Doubt = filtercheck.Result(job.check)
 	if s.Doubt != nil {
 		s.Doubt.User.Attributes = shownAttributes(s.Doubt.User.Attributes, job.columns, job.private)
-	} else if isChecked := len(job.check) > 0; isChecked && refusal != nil {
-		return s, fmt.Errorf("%w; or confirm the filter with --trust-filter", refusal)
 	}
 
 	return s, err
@@ -195,6 +162,7 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 
 // matchQuery returns the client and the query that read what a job needs of its matches.
 func matchQuery(gateway httpapi.Client, job *bulkJob) (httpapi.Client, url.Values) {
+	// A gateway before v0.11.0 is strict only on request.
 	query := url.Values{"filter": {job.filter}, "strict": {"true"}, "fields": {"id,name,email,group,meta"}}
 	for _, column := range job.columns {
 		if strings.HasPrefix(column.Name, "attributes") {

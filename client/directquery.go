@@ -33,52 +33,40 @@ func (t directTransport) query(ctx context.Context, values url.Values, goal quer
 	caller := router.Caller{Began: host.Clock(), Timeout: router.ListDeadline, Round: router.Budget,
 		ScanTimeout: httpapi.ScanTimeout(ctx)}
 
-	// Run the query. api.CheckArrays may then ask for a probe: another query, which shows whether the filter has missed
-	// the elements of an array. A probe can add a warning to q, but its own result is not returned.
-	var job router.Job // that of q
-	for next := &q; next != nil; {
-		j := router.NewJob(next, caller)
-		j.Cancel = ctx.Done()
+	var job router.Job
+	for again := true; again; {
+		job = router.NewJob(&q, caller)
+		job.Cancel = ctx.Done()
 
 		// The router advances the job, and leaves it to its caller to admit each step and to do the reads.
 		var held grant
 		var wave *router.Wave
-		for router.Advance(r, &j) {
-			switch j.Step {
+		for router.Advance(r, &job) {
+			switch job.Step {
 			case router.StepAdmit:
-				if needed, wait := queryClaim(t.limits, &j, next); needed != held.claim {
+				if needed, wait := queryClaim(t.limits, &job, &q); needed != held.claim {
 					giveBack(held, wave)
-					held, wave, j.Err = take(ctx, t.life, needed, wait)
+					held, wave, job.Err = take(ctx, t.life, needed, wait)
 				}
-				if j.Err != nil {
-					return Page{}, 0, j.Err
+				if job.Err != nil {
+					return Page{}, 0, job.Err
 				}
 				continue
 			case router.StepLookup:
-				wave = router.LookupWave(r, wave, &j)
-				router.Do(r, wave, j.WaveBegan)
+				wave = router.LookupWave(r, wave, &job)
+				router.Do(r, wave, job.WaveBegan)
 			}
-			j.Err = j.Read(r, &j)
+			job.Err = job.Read(r, &job)
 		}
 		giveBack(held, wave) // before any pause, which other queries must not wait for
 
-		if isProbe := next != &q; !isProbe {
-			job = j
-		}
-		if j.Err == nil {
-			next = api.CheckArrays(&q, r.Views.Load().Constraints.List, j.Result.Users, j.Result.Total)
-		} else if !awaitQueryRetry(ctx, t.life, j.Err, caller.Began+int64(r.Config.Deadline)) {
-			break
-		}
+		again = awaitQueryRetry(ctx, t.life, job.Err, caller.Began+int64(r.Config.Deadline))
 	}
 
 	// Only now is the list of private attributes as recent as the users (rule R86).
 	include.TagSuffix = shard.TagSuffix(r.Views.Load().Cluster)
 	include.Hidden = hiddenBy(&t, r)
 	if bad := api.CheckOrder(&q, include.Hidden, "use WithPrivate"); bad != nil {
-		return Page{}, 0, invalidFields(bad...)
-	}
-	if bad := api.CheckPage(&q, job.Result.Users); bad != nil {
 		return Page{}, 0, invalidFields(bad...)
 	}
 

@@ -43,8 +43,11 @@ type Query struct {
 	Filter string
 	Args   []any
 
-	// Strict refuses a Filter or OrderBy that probably does not mean what was meant, such as `group=7 OR 8`, with
-	// ErrInvalid. Args may have any text.
+	// Lenient runs a Filter or OrderBy that looks like a mistake, such as `group=7 OR 8`, which otherwise fails with
+	// ErrInvalid. Args may have any text in either case.
+	Lenient bool
+
+	// Deprecated: every query is strict unless it is Lenient.
 	Strict bool
 
 	// NoScan fails with ErrScanRefused instead of scanning for lack of an index. A scan that is only cheaper than the
@@ -186,8 +189,8 @@ func filterOf(q Query) (url.Values, error) {
 		}
 		values.Set("filter", filter)
 	}
-	if q.Strict {
-		values.Set("strict", "true")
+	if q.Filter != "" || q.OrderBy != "" { // a gateway before v0.11.0 is strict only on request
+		values.Set("strict", strconv.FormatBool(!q.Lenient))
 	}
 	if q.NoScan {
 		values.Set("scan", "false")

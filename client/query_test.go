@@ -18,7 +18,7 @@ func TestQueryHasAFieldForEachParameter(t *testing.T) {
 
 	sent := map[string]bool{}
 	for field := range reflect.TypeFor[Query]().Fields() {
-		if field.Name == "Args" { // a part of Filter
+		if field.Name == "Args" || field.Name == "Lenient" || field.Name == "Strict" { // they only qualify Filter
 			continue
 		}
 		example, ok := examples[field.Type]

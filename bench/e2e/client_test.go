@@ -65,7 +65,7 @@ func TestClient(t *testing.T) {
 	cases := map[string]func(*testing.T, *client.Client){"life of a user": clientLifeOfAUser, "replace": clientReplaces,
 		"invalid input": clientRejectsInvalidInput, "batch": clientBatches, "queries": clientQueries,
 		"ended context": clientHonoursItsContext, "many": clientGetsMany, "map": clientPatchesWithAMap,
-		"arrays": clientRefusesToMissArrays}
+		"arrays": clientLooksIntoArrays}
 
 	for _, transport := range []string{"rest", "direct"} {
 		t.Run(transport, func(t *testing.T) {
@@ -299,19 +299,19 @@ func clientPatchesWithAMap(t *testing.T, c *client.Client) {
 	wantClass(t, errOf(c.Update(ctx, user.ID, null)), client.ErrInvalid, "attributes")
 }
 
-func clientRefusesToMissArrays(t *testing.T, c *client.Client) {
+func clientLooksIntoArrays(t *testing.T, c *client.Client) {
 	ctx := t.Context()
 	succeed(t, errOf(c.Create(ctx, client.User{Group: 31, Attributes: []byte(`{"teams":["red"],"keys":[{"n":1}]}`)})))
 
-	for filter, want := range map[string]error{`attributes.teams="red"`: client.ErrInvalid,
-		`group=31 attributes.keys.n=(2 OR 1)`: client.ErrInvalid, `attributes.teams="blue"`: nil,
-		`attributes.teams="red" group=32`: nil, `attributes.teams:"red"`: nil} {
-		q := client.Query{Filter: filter, Strict: true, OrderBy: "name"}
-		if _, err := c.Page(ctx, q); !errors.Is(err, want) {
-			t.Errorf("a page of %s: got %v, want %v", filter, err, want)
+	for filter, want := range map[string]int{`attributes.teams="red"`: 1, `group=31 attributes.keys.n=(2 OR 1)`: 1,
+		`attributes.teams="blue"`: 0, `group=31 attributes.teams!="red"`: 0, `group=31 attributes.keys.n!=2`: 1,
+		`starts_with(attributes.teams, "r")`: 1} {
+		q := client.Query{Filter: filter, OrderBy: "name"}
+		if page, err := c.Page(ctx, q); err != nil || len(page.Users) != want {
+			t.Errorf("a page of %s: got %+v and %v, want %d users", filter, page.Users, err, want)
 		}
-		if _, err := c.Count(ctx, q); !errors.Is(err, want) {
-			t.Errorf("the count of %s: got %v, want %v", filter, err, want)
+		if n, err := c.Count(ctx, q); err != nil || n != want {
+			t.Errorf("the count of %s: got %d and %v, want %d", filter, n, err, want)
 		}
 	}
 }

@@ -121,7 +121,9 @@ func checkFilters(b browser) {
 		b.becomes("!document.querySelector('#list b')")
 	}
 	b.find("attributes.verified!=True")
-	b.says("warning", "true")
+	b.says("filter-error", "true")
+	b.find("ada or lovelace") // words are never refused
+	b.says("warning", "in capitals")
 	b.says("source", "This query scans: no index can serve it")
 	b.shoot("table-warning")
 	b.find(`attributes."town, home":* AND name!="attributes.other"`)
@@ -130,8 +132,6 @@ func checkFilters(b browser) {
 	b.find("ada+news@example.org, nobody@example.org")
 	b.shows("#head [title*=town]", false)
 	b.lists("777")
-	b.find(`attributes.roles="nobody"`)
-	b.says("page", "write : instead of =")
 	b.find("Kim In Su & Co")
 	b.lists()
 	b.says("page", "No users match")

@@ -67,8 +67,14 @@ func randomCondition(r *rand.Rand, users []client.User, q *client.Query, depth i
 	}
 
 	op, u, path := oneOf(r, "=", "!=", "<", "<=", ">", ">="), oneOf(r, users...), oneOf(r, queryPaths...)
-	value, kind := sqlAttribute(path)
+	// members begins a test of the attribute's value, or of each of its elements.
+	_, kind := sqlAttribute(path)
 	members := "exists (select 1 from json_each(attributes, '$." + path + "') where "
+	if r.IntN(4) == 0 { // a path through an array of objects
+		path, kind = "list.a", "'array'"
+		members = "exists (select 1 from (select json_type(value, '$.a') as type, json_extract(value, '$.a') as value " +
+			"from json_each(attributes, '$.list')) where "
+	}
 	arg, sameType := oneOf(r, queryScalars...), " in ('integer', 'real')"
 	switch arg.(type) {
 	case string:
@@ -78,17 +84,13 @@ func randomCondition(r *rand.Rand, users []client.User, q *client.Query, depth i
 	}
 
 	switch r.IntN(11) {
-	case 10: // only ":" looks into the objects of an array
-		filter = "attributes.list.a:?"
-		sql = "exists (select 1 from json_each(attributes, '$.list') where json_type(value, '$.a')" + sameType +
-			" and json_extract(value, '$.a') = " + sqlLiteral(arg) + ")"
 	case 0:
 		return "attributes." + path + ":*", members + "value != '')"
 	case 1:
 		filter, sql = "attributes."+path+":?", members+"type"+sameType+" and value = "+sqlLiteral(arg)+")"
 	case 2:
 		arg = oneOf(r, "KING", "a k", "o'k", "7@")
-		filter, sql = "?", "name || '/' || email like "+sqlLiteral(fmt.Sprint("%", arg, "%"))
+		filter, sql = "(?)", "name || '/' || email like "+sqlLiteral(fmt.Sprint("%", arg, "%"))
 	case 3:
 		field := oneOf(r, "id", "name", "email", "group")
 		arg = map[string]any{"id": u.ID, "name": u.Name, "email": strings.ToUpper(u.Email), "group": u.Group}[field]
@@ -99,19 +101,21 @@ func randomCondition(r *rand.Rand, users []client.User, q *client.Query, depth i
 	case 5, 6:
 		field, function := oneOf(r, "id", "name", "email", "attributes."+path), oneOf(r, "starts_with", "ends_with")
 		text := oneOf(r, map[byte][]string{'i': {"u1", "1"}, 'n': {"A", "King", "a"}, 'e': {"M1", "7@X"}, 'a': {"1", "P", "ro", "é"}}[field[0]]...)
-		if field[0] != 'a' {
-			value, kind = field, "'text'"
-		}
 		part := map[string]string{"starts_with": "1, ", "ends_with": "-"}[function]
 		arg, filter = text, function+"("+field+", ?)"
-		sql = fmt.Sprintf("%s = 'text' and substr(%s, %slength(%s)) = %[4]s", kind, value, part, sqlLiteral(text))
-		if field == "email" {
-			sql += " collate nocase"
+		affix := "substr(%s, " + part + "length(%s)) = %[2]s"
+		switch field {
+		case "id", "name":
+			sql = fmt.Sprintf(affix, field, sqlLiteral(text))
+		case "email":
+			sql = fmt.Sprintf(affix, field, sqlLiteral(text)) + " collate nocase"
+		default:
+			sql = members + "type = 'text' and " + fmt.Sprintf(affix, "value", sqlLiteral(text)) + ")"
 		}
 	default:
-		filter, sql = "attributes."+path+op+"?", kind+sameType+" and "+value+op+sqlLiteral(arg)
+		filter, sql = "attributes."+path+op+"?", members+"type"+sameType+" and value"+op+sqlLiteral(arg)+")"
 		if op == "!=" {
-			sql = kind + " != 'null' and not (" + strings.Replace(sql, op, "=", 1) + ")"
+			sql = kind + " != 'null' and not " + strings.Replace(sql, op, "=", 1)
 		}
 	}
 	q.Args = append(q.Args, arg)
@@ -146,6 +150,7 @@ func narrowConditions(v int) []narrowCondition {
 		{fmt.Sprintf("(attributes.rare>=%d AND attributes.rare<%d)", v, v+2), fmt.Sprint(rare, " in (", v, ",", v+1, ")")},
 		{fmt.Sprint("attributes.n.rare=", v), fmt.Sprint(nested, "=", v)},
 		{fmt.Sprintf("attributes.list.a:'r%d'", v), fmt.Sprintf(inList, v)},
+		{fmt.Sprintf("attributes.list.a='r%d'", v+1), fmt.Sprintf(inList, v+1)},
 		{fmt.Sprintf("email='M%d@x'", v), fmt.Sprintf("email='m%d@x'", v)},
 		{fmt.Sprint("group=", firstRareGroup+v), fmt.Sprint(`"group"=`, firstRareGroup+v)},
 	}
@@ -432,10 +437,11 @@ func TestQueriesAgreeWithSQLite(t *testing.T) {
 		if got, _ := errors.AsType[client.Error](err); got.Class != client.ErrInvalid || got.Position != 7 {
 			t.Errorf("got %#v, want ErrInvalid at 7", err)
 		}
-		for _, filter := range []string{"group=1 OR 2", "attributes.a!=10", `id=a OR attributes.nick=""`} {
-			if _, err := via.Page(t.Context(), client.Query{Filter: filter, Strict: true}); !errors.Is(err, client.ErrInvalid) {
+		for _, filter := range []string{"group=1 OR 2", " ", `id=a OR attributes.nick=""`} {
+			if _, err := via.Page(t.Context(), client.Query{Filter: filter}); !errors.Is(err, client.ErrInvalid) {
 				t.Errorf("%s: got %v, want ErrInvalid", filter, err)
 			}
 		}
+		succeed(t, errOf(via.Count(t.Context(), client.Query{Filter: "group=1 OR 2", Lenient: true})))
 	}
 }

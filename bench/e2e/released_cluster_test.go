@@ -151,7 +151,7 @@ var exchanges = []struct {
 	{"GET", "/api/user/count?filter=attributes.role=admin", "", "", 200},
 	{"GET", "/api/user?filter=name=", "", "", 400},
 	{"GET", "/api/user?filter=starts_with(name,%22A%22)%20ends_with(email,%22.org%22)", "", "", 200},
-	{"GET", "/api/user?filter=group=7%20OR%208", "", "", 200},
+	{"GET", "/api/user?filter=group=7%20OR%208&strict=false", "", "", 200},
 	{"GET", "/api/user?filter=group=7%20OR%208&strict=true", "", "", 400},
 	{"GET", "/api/user/count?filter=id=a%20OR%20id=b&order_by=name&limit=1", "", "", 200},
 	{"GET", "/api/user/a?fields=name,attributes.role", "", "", 200},

@@ -38,11 +38,12 @@ export class TandemError extends Error {
  * @param {string} text
  */
 export function quote(text) {
-  return JSON.stringify(String(text));
+  // The gateway refuses what looks like a wildcard, unless it is escaped.
+  return JSON.stringify(String(text)).replaceAll('*', '\\u002a').replaceAll('%', '\\u0025');
 }
 
 /**
- * In a path, anything else could select another route: "" would list all users.
+ * In a path, anything else could select another route.
  * @param {unknown} text
  */
 export function isId(text) {
@@ -84,11 +85,13 @@ export class Tandem {
 
   /**
    * Yields all users that match, page by page. Build the filter with quote.
+   * @param {string | null} filter
    * @param {Record<string, string>} parameters
    * @returns {AsyncGenerator<Json>}
    */
-  async* find(filter = '', parameters = {}) {
-    let query = '?' + new URLSearchParams({after: '', include: this._include, ...(filter && {filter}), ...parameters});
+  async* find(filter = null, parameters = {}) {
+    const all = {after: '', include: this._include, ...(filter !== null && {filter}), ...parameters};
+    let query = `?${new URLSearchParams(all)}`.replaceAll('+', '%20'); // some parameters read a + as a plus
     while (query) {
       const page = await this.request('GET', USERS + query);
       for (const user of JSON.parse(page.body)) yield {attributes: {}, ...user};

@@ -39,11 +39,12 @@ class TandemError(Exception):
 
 def quote(text: str) -> str:
     """Returns text as a value or key for a filter. Untrusted text must get there in no other way."""
-    return json.dumps(text, ensure_ascii=False)
+    # The gateway refuses what looks like a wildcard, unless it is escaped.
+    return json.dumps(text, ensure_ascii=False).replace("*", r"\u002a").replace("%", r"\u0025")
 
 
 def is_id(text: str) -> bool:
-    """In a path, anything else could select another route: "" would list all users."""
+    """In a path, anything else could select another route."""
     return bool(re.fullmatch(r"[A-Za-z0-9._~-]{1,128}", text)) and text not in ("count", "changes", ".", "..")
 
 
@@ -97,10 +98,10 @@ class Tandem:
                 return None
             raise
 
-    def find(self, filter: str = "", **parameters: str) -> Iterator[Json]:
+    def find(self, filter: str | None = None, **parameters: str) -> Iterator[Json]:
         """Yields all users that match, page by page. Build the filter with quote."""
-        query = {"after": "", "include": self._include} | ({"filter": filter} if filter else {}) | parameters
-        path = f"{USERS}?{urlencode(query)}"
+        query = {"after": "", "include": self._include} | ({} if filter is None else {"filter": filter}) | parameters
+        path = f"{USERS}?{urlencode(query).replace('+', '%20')}"  # some parameters read a + as a plus
         while path:
             page = self.request("GET", path)
             yield from map(_user, page.json())

@@ -24,12 +24,16 @@ var filterMeanings = map[bool][]string{
 		`attributes.paid=false attributes.paid:*`, `attributes.roles:7.0`, `attributes.ids.by:y`, `attributes.address:city`,
 		`NOT attributes.nothing=1`, `-(id=1 OR id=2)`, `(id=1 AND id=2) OR zoe`, `NOT (NOT (zoe))`,
 		`ends_with(email, "@EXAMPLE.org")`, `starts_with(name,"Zoë")`, `-starts_with( id , 7 )`, `starts_with(attributes.zip, 1)`,
-		`NOT ends_with(attributes."a.b c", "5") ends_with(attributes.address.city, 'Oslo')`},
+		`NOT ends_with(attributes."a.b c", "5") ends_with(attributes.address.city, 'Oslo')`,
+		`attributes.roles=a`, `attributes.roles=(x OR 7)`, `attributes.ids.by=y`, `attributes.roles!=b`, `attributes.none!=1`,
+		`attributes.ids.by!=z`, `attributes.none.by!=z`, `starts_with(attributes.roles, "a")`, `ends_with(attributes.ids.by, x)`,
+		`attributes.roles>6 attributes.roles<b`},
 	false: {`id=7`, `name="Zoë*"`, `created>=1970-01-02T00:00:00.0001Z`, `updated<2030-01-01`, `"müller zoë"`, `zoe "AND" x`,
 		`attributes.plan=free`, `attributes.city:*`, `attributes.big=9007199254740992`, `attributes.zip=12`, `attributes.zip>1`,
 		`attributes.left!=1`, `attributes.nothing!=1`, `attributes.left:* OR attributes.blank:* OR attributes.none:*`,
-		`attributes.roles=a`, `attributes.roles:b`, `attributes.ids.by=y`, `id=1 AND id=2 OR zoe`,
-		`starts_with(name, "zoë")`, `ends_with(name, "Zoë")`, `starts_with(attributes.roles, "a")`, `ends_with(id, "\u0003007")`},
+		`attributes.roles!=a`, `attributes.roles:b`, `attributes.ids.by!=y`, `id=1 AND id=2 OR zoe`,
+		`starts_with(name, "zoë")`, `ends_with(name, "Zoë")`, `starts_with(attributes.roles, "b")`, `ends_with(id, "\u0003007")`,
+		`attributes.roles=b`, `attributes.roles>7`, `attributes.none=1`, `attributes.address=city`, `attributes.address.zip!=1`},
 }
 
 // In each of these, ^ marks the place of the error.
@@ -42,7 +46,7 @@ var invalidFilters = []string{`^plan=pro`, `name=^`, `name=^=x`, `name<^>x`, `Zo
 	`starts_with(group, ^1)`, `ends_with(email, ^"")`, `^ends_with(email)`, `ends_with(email, "a" ^"b")`}
 
 func selects(filter string, user shard.Record) (bool, []FieldError) {
-	q, bad := ParseListQuery(url.Values{"filter": {filter}})
+	q, bad := ParseListQuery(url.Values{"filter": {filter}, "strict": {"false"}})
 	return search.Matches(search.NewMatcher(&q.Search), &user), bad
 }
 
@@ -109,7 +113,7 @@ func FuzzFilter(f *testing.F) {
 		f.Add(strings.Replace(text, "^", "", 1))
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		q, bad := ParseListQuery(url.Values{"filter": {text}})
+		q, bad := ParseListQuery(url.Values{"filter": {text}, "strict": {"false"}})
 		if (bad != nil) != (q.Position > 0) {
 			t.Fatalf("got the errors %v and the position %d, want both or neither", bad, q.Position)
 		}

@@ -32,11 +32,8 @@ type ListQuery struct {
 
 	ForbidsScan bool // scan=false: it fails if it must scan for lack of an index
 
-	Warning    FieldError    // for WarningHeader; there is none if Detail is empty
-	strict     bool          // a warning is an error
-	nearMisses []search.Term // select the users that the filter was probably meant to exclude
-	branches   []branch      // of the filter
-	isProbed   bool          // CheckArrays has returned its one probe
+	Warning FieldError // for WarningHeader; there is none if Detail is empty
+	strict  bool       // a warning is an error
 
 	parameters url.Values // as given, for the links
 	loose      []string   // the names of those in which a plus may be a space
@@ -64,7 +61,7 @@ const (
 // results of DecodeQuery.
 func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []FieldError) {
 	names := SearchParametersIn(values)
-	q = ListQuery{IsSearch: names != nil, IsGeneral: IsGeneral(values), strict: values.Get("strict") == "true",
+	q = ListQuery{IsSearch: names != nil, IsGeneral: IsGeneral(values), strict: values.Get("strict") != "false",
 		ForbidsScan: values.Get("scan") == "false", parameters: values, loose: loose}
 
 	// The conditions that have a parameter of their own.
@@ -77,7 +74,7 @@ func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []Fiel
 	q.simpleTerms = len(simpleTerms)
 	q.Search.Terms = append(simpleTerms, laterTerms...)
 
-	// The filter. Its terms must come last, where probeOf looks for them.
+	// The filter.
 	if text := values.Get("filter"); strings.TrimSpace(text) != "" {
 		branches, err := parseBranches(text)
 		if err == nil {
@@ -88,8 +85,6 @@ func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []Fiel
 		} else {
 			q.Search.Terms = append(q.Search.Terms, resolveJumps(branches)...)
 			q.Empty = append(q.Empty, emptyFields(branches)...)
-			q.branches = branches
-			q.nearMisses = nearMisses(branches)
 			q.Warning, q.Position = filterWarning(branches, text)
 			if !q.strict {
 				q.Position = 0 // a mere warning leaves the filter valid
@@ -113,7 +108,7 @@ func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []Fiel
 // checkStrict checks the parameter strict, and returns the errors that only a strict query has.
 func checkStrict(q *ListQuery) (bad []FieldError) {
 	values := q.parameters
-	if !q.strict && values.Has("strict") && values.Get("strict") != "false" {
+	if q.strict && values.Has("strict") && values.Get("strict") != "true" {
 		bad = append(bad, FieldError{"strict", "expected true or false"})
 	}
 

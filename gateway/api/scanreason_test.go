@@ -1,7 +1,6 @@
 package api
 
 import (
-	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -29,13 +28,6 @@ func TestALongScanReasonIsCutBetweenCharacters(t *testing.T) {
 	}
 	if got := ParseScanReason(header).Detail; !strings.HasSuffix(got, "😀...") {
 		t.Errorf("got %q", got)
-	}
-}
-
-func TestAProbeForbidsAScanLikeItsQuery(t *testing.T) {
-	q, _ := ParseListQuery(url.Values{"filter": {"attributes.a=b"}, "strict": {"true"}, "scan": {"false"}})
-	if probe := CheckArrays(&q, nil, nil, 0); !probe.ForbidsScan {
-		t.Error("the probe may scan")
 	}
 }
 

@@ -7,14 +7,10 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"tandem/shard"
-	"tandem/shard/search"
-	"tandem/wire"
 )
 
-// WarningHeader says how a query was read, if that is probably not what its author meant. It never quotes the query, so
-// it is short, and proxies may log it.
+// WarningHeader says how a query with strict=false was read, if that is probably not what its author meant. Without that
+// parameter, such a query is refused. A warning depends on no user, and never quotes the query, so proxies may log it.
 const WarningHeader = "Tandem-Warning"
 
 // The patterns apply to a value as it is written. So an escape silences a warning, which BindFilter relies on.
@@ -44,7 +40,8 @@ func filterWarning(branches []branch, text string) (warning FieldError, position
 		case b.Op == "":
 			doubt = doubtWord(branches, i, text)
 		case i > 0 && excludesEither(branches[i-1], b):
-			doubt = "every value differs from one of these two, so OR selects all; write AND"
+			doubt = "every value differs from one of these two, so OR selects all; write AND, or NOT (a AND b) for an " +
+				"array that lacks one of two elements"
 		case strings.Count(b.Subject.Text, ".") > 1 && arrayPosition.MatchString(b.Subject.Text):
 			doubt = `a number in a path is read as a key, not as a position in an array; write FIELD:"text" to test for ` +
 				"a member, or quote the key"
@@ -73,11 +70,14 @@ func doubtValue(b branch, w *word) string {
 	hasWildcard := w.Text != "*" && strings.ContainsAny(w.Text, "*%") && wildcard.MatchString(w.Text)
 	requiresAttribute := isAttribute && !b.negated && (b.Op == "=" || b.Op == ":") // a slip would select too few
 
+	// So would one in a call, whose text may be whatever someone has typed into a search box.
+	isSearch := b.Call != "" && !b.negated
+
 	switch {
 	case isTime && slices.Contains([]string{"=", "!=", "<="}, b.Op) && onlyDate.MatchString(w.Text):
 		return "a date is read as its first instant in UTC, not as the whole day; for a day, write a range such as " +
 			"created>=2026-01-31 AND created<2026-02-01"
-	case hasWildcard && !(requiresAttribute && usualSign.MatchString(w.Text)):
+	case hasWildcard && !isSearch && !(requiresAttribute && usualSign.MatchString(w.Text)):
 		return "* and % are read as ordinary characters; write " + anyCall + `, or \u002a and \u0025 for these characters`
 	case ranksAttribute && otherTime.MatchString(w.Text):
 		return `the value is read as a text, not as a time; write the time as it is stored, such as "2026-01-31T09:30:00Z"`
@@ -122,7 +122,8 @@ func doubtWord(branches []branch, i int, text string) string {
 		previous := branches[i-1]
 		value := previous.Values[len(previous.Values)-1]
 		between := strings.TrimSpace(text[value.Pos.Offset+len(value.Text) : b.Subject.Pos.Offset])
-		isAlternative = strings.Trim(between, ") -") == "OR"
+		isRepeat := isQuoted && !b.negated && value.literal == b.Subject.literal // as from a search box: id="ada" OR "ada"
+		isAlternative = strings.Trim(between, ") -") == "OR" && !isRepeat
 		isComplete := value.literal != value.Text || previous.Subject.Text == "group" ||
 			slices.Contains([]string{"true", "false", "*"}, value.Text)
 		continuesValue = (between == "" || between == "-") && !isComplete
@@ -131,7 +132,7 @@ func doubtWord(branches []branch, i int, text string) string {
 	switch {
 	case isAlternative:
 		return searched + "write " + expectedList + ", or put the search in parentheses"
-	case isQuoted && strings.Contains(lower, "*"):
+	case isQuoted && b.negated && strings.Contains(lower, "*"): // otherwise it may come from a search box
 		return `* is read as an ordinary character; leave it out to search for a part, or write \u002a`
 	case isQuoted:
 		return ""
@@ -158,72 +159,10 @@ func doubtOrder(text string) string {
 	return ""
 }
 
-// nearMisses returns terms that select the users who have a value that a filter excludes, but in an array or with
-// another type. It returns nil if the filter excludes no value of an attribute.
-//
-// Each excluded value gets a pair of terms. If the first holds, the filter has excluded the value as intended, so the
-// second is skipped. Otherwise the second tests for the same text in any form, and selects the user if it holds.
-func nearMisses(branches []branch) (terms []search.Term) {
-	for _, b := range branches {
-		isExclusion := excludes(b) || (b.Op == ":" && b.negated)
-		if !isExclusion || !strings.HasPrefix(b.Subject.Text, AttributePrefix) {
-			continue
-		}
-
-		for _, t := range b.terms {
-			if t.Op == search.Present {
-				continue
-			}
-			if t.Op == search.NotEqual {
-				t.Op = search.Equal
-			}
-			text := `"` + strings.TrimSuffix(strings.TrimPrefix(t.Value, `"`), `"`) + `"`
-			terms = append(terms, search.Term{Field: t.Field, Op: t.Op, Value: t.Value, Then: 2, Else: 1},
-				search.Term{Field: t.Field, Op: search.HasText, Value: text, Else: 1})
-		}
-	}
-
-	// The second term of each pair jumps past the end, which selects the user. The last pair has no next one to continue
-	// with, so it rejects the user instead, with a jump of 0.
-	for i := 1; i < len(terms); i += 2 {
-		terms[i].Then = uint64(len(terms) - i)
-	}
-	if n := len(terms); n > 0 {
-		terms[n-2].Then, terms[n-1].Else = 0, 0
-	}
-
-	return terms
-}
-
-// MissedExclusion starts the warning of CheckPage. Commands recognize it, also from earlier releases.
-const MissedExclusion = "an excluded value is compared as a whole and with its type"
-
-// CheckPage sets the warning that only a query's users can show. If the query is strict, it returns that as an error.
-func CheckPage(q *ListQuery, users []wire.Record) []FieldError {
-	if q.nearMisses == nil || q.Warning.Detail != "" {
-		return strictErrors(q)
-	}
-
-	matcher := search.NewMatcher(&search.Query{Terms: q.nearMisses})
-	for i := range users {
-		if search.Matches(matcher, (*shard.Record)(&users[i])) {
-			q.Warning = FieldError{"filter", MissedExclusion + ", so users who have it in an array or as another type are " +
-				`selected; write NOT FIELD:"text" for arrays, or exclude the value both with and without quotes`}
-			return strictErrors(q)
-		}
-	}
-
-	return nil
-}
-
-// WarnOfPlus sets the warning about a + in a unique value. It returns that as an error only if a strict query has found
-// nobody, because programs rely on finding values such as +4712345 this way.
-func WarnOfPlus(q *ListQuery, found bool) []FieldError {
+// WarnOfPlus sets the warning about a + inside a unique value. If the query is strict, it returns that as an error.
+func WarnOfPlus(q *ListQuery) []FieldError {
 	q.Warning = FieldError{"attributes", "a + in a unique value is read as a plus; write a space as %20 and a plus as " +
 		"%2B, or use the parameter filter"}
-	if found {
-		return nil
-	}
 
 	return strictErrors(q)
 }

@@ -1,17 +1,14 @@
 package api
 
 import (
+	"fmt"
 	"net/url"
-	"strconv"
 	"strings"
 	"testing"
-
-	"tandem/shard"
-	"tandem/wire"
 )
 
 func parseStrictly(name, text string) (ListQuery, []FieldError) {
-	return ParseListQuery(url.Values{name: {text}, "strict": {"true"}})
+	return ParseListQuery(url.Values{name: {text}})
 }
 
 // In each filter, ^ marks the doubtful part.
@@ -23,9 +20,9 @@ func TestASlipWarnsOrIsRefused(t *testing.T) {
 		`^attributes.roles.0="admin"`, `ada ^or grace`, `plan ^is pro`, `attributes.city=New ^York`, `created<2025-01-31 -^90d`,
 		`^- group=7`, `^name~ada`, `NOT ^verified`, `group!=1 OR ^group!=2`, `NOT id=a OR NOT ^id=b`, `group=1 OR -^1`,
 		`attributes.seen<^"90 days ago"`, `attributes.seen<^"31/01/2025"`, `attributes.seen>^"$CUTOFF"`, `email!=^"a%"`,
-		`attributes.zip!=^"10%"`, `NOT attributes.may:^"users:*"`} {
+		`attributes.zip!=^"10%"`, `NOT attributes.may:^"users:*"`, `NOT starts_with(name, ^"a*")`} {
 		before, after, _ := strings.Cut(marked, "^")
-		lax, bad := ParseListQuery(url.Values{"filter": {before + after}})
+		lax, bad := ParseListQuery(url.Values{"filter": {before + after}, "strict": {"false"}})
 		if bad != nil || lax.Warning.Detail == "" || lax.Position != 0 {
 			t.Errorf("%s: got %v, want only a warning", marked, bad)
 		}
@@ -51,7 +48,8 @@ func TestAnOrdinaryFilterIsStrict(t *testing.T) {
 		`created>=2025-01-31 created<2025-02-01`, `group=(7 OR 8) ada`, `group=7 ada`, `group=7 OR (8)`, `ada OR grace`, `or`,
 		`-ada`, `NOT "ada"`, `NOT attributes.a:*`, `attributes.a."0"=1`, `attributes.2025=1`, `name="\u002a"`, `name=""`,
 		`NOT (group=1 OR group=2)`, `group!=1 group!=2`, `attributes.a=true(id=a)`, `attributes.off="10%"`,
-		`attributes.may:"users:*"`} {
+		`attributes.may:"users:*"`, `NOT (attributes.roles=a AND attributes.roles=b)`, `created<=2025-01-31T00:00:00Z`,
+		`attributes.price>"\u00245"`} {
 		if _, bad := parseStrictly("filter", filter); bad != nil {
 			t.Errorf("%s: got %v", filter, bad)
 		}
@@ -74,39 +72,11 @@ func TestABoundValueNeverWarns(t *testing.T) {
 	}
 }
 
-func TestAPageShowsAnExclusionThatMisses(t *testing.T) {
-	for filter, want := range map[string]int{`attributes.roles!=a`: 1, `NOT attributes.roles=(x OR 7 OR y)`: 1,
-		`attributes.zip!=12`: 1, `attributes.plan!=free attributes.paid!="false"`: 1, `attributes.roles!=x`: 0,
-		`attributes.plan!=pro OR id:*`: 0, `NOT attributes.roles:x`: 0, `NOT attributes.paid:"false"`: 1} {
-		q, _ := parseStrictly("filter", filter)
-		if bad := CheckPage(&q, []wire.Record{{}, wire.Record(zoe)}); len(bad) != want {
-			t.Errorf("%s: got %v, want %d errors", filter, bad, want)
-		}
-	}
-}
-
-func TestAFilterThatMissesAUniqueArrayWarns(t *testing.T) {
-	constraints := []shard.Constraint{{Field: "attributes.logins" + shard.Each}, {Field: "attributes.login"}}
-	for _, c := range []struct {
-		filter string
-		found  uint64
-		warns  bool
-	}{
-		{`L="g:1"`, 0, true}, {`L="g:1"`, 1, false}, {`starts_with(L,"g:")`, 1, true}, {`NOT ends_with(L,"1")`, 1, true},
-		{`group=1 L>="g"`, 0, true}, {`L:"g:*"`, 0, true}, {`L:"g:\u002a"`, 0, false}, {`L:"g:1"`, 0, false},
-		{`L:*`, 0, false}, {`L!="g:1"`, 1, false}, {`attributes.login="g:1"`, 0, false},
-	} {
-		filter := strings.ReplaceAll(c.filter, "L", "attributes.logins")
-		for _, strict := range []bool{false, true} {
-			q, _ := ParseListQuery(url.Values{"filter": {filter}, "strict": {strconv.FormatBool(strict)}})
-			if CheckArrays(&q, constraints, nil, c.found) != nil {
-				t.Errorf("%s: the constraints make a probe needless", filter)
-			}
-			if warns := strings.Contains(q.Warning.Detail, "holds an array"); warns != c.warns {
-				t.Errorf("%s with %d users: got the warning %q", filter, c.found, q.Warning.Detail)
-			}
-			if bad := CheckPage(&q, nil); (bad != nil) != (strict && c.warns) {
-				t.Errorf("%s with %d users and strict=%t: got %v", filter, c.found, strict, bad)
+func TestASearchBoxMayPassAnyJSONString(t *testing.T) {
+	for _, text := range []string{"ada*", "*", "50%", "%a%", "Tom & Jerry", "a or b", "- ~", "now", "$5", "True", "2025-01-31"} {
+		for _, filter := range []string{"%q", "group=7 %q", "starts_with(name, %q)", "ends_with(attributes.tags, %q) OR %[1]q"} {
+			if _, bad := parseStrictly("filter", fmt.Sprintf(filter, text)); bad != nil {
+				t.Errorf("%s with %q: got %v", filter, text, bad)
 			}
 		}
 	}

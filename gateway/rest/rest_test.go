@@ -157,6 +157,9 @@ func TestMethodsAndSpellings(t *testing.T) {
 					t.Errorf("%s %s: Allow %q, expected %q", method, path, got.Header.Get("Allow"), allow)
 				}
 			}
+			if path == "/api/user/" {
+				path += "?limit=10"
+			}
 			body, head := r.Must(200, "GET", path, ""), r.Must(200, "HEAD", path, "")
 			same := path == "/metrics" || body.Header.Get("Content-Length") == head.Header.Get("Content-Length")
 			if head.Body != "" || !same || head.Header.Get("ETag") != body.Header.Get("ETag") ||

@@ -166,11 +166,12 @@ func (r *rig) requestsOfLists() (n int) {
 	return n
 }
 
-func TestABarePlusInAUniqueValueGetsAWarning(t *testing.T) {
+func TestABarePlusInsideAUniqueValueIsAMistake(t *testing.T) {
 	t.Parallel()
 	r := newUniqueRig(t)
 	r.Must(201, "POST", "/api/user", account("space", "a@x", "Ada King"))
 	r.Must(201, "POST", "/api/user", account("plus", "a+b@x", "+47"))
+	r.Must(201, "POST", "/api/user", account("inner", "c@x", "a+b"))
 
 	for _, c := range []struct {
 		query  string
@@ -178,11 +179,12 @@ func TestABarePlusInAUniqueValueGetsAWarning(t *testing.T) {
 		body   string
 		warns  bool
 	}{
-		{"?" + username + "=Ada+King", 200, "[]", true},
-		{"/count?" + username + "=Ada+King", 200, ":0", true},
-		{"?strict=true&" + username + "=Ada+King", 400, "%20", false},
-		{"?strict=true&" + username + "=+47", 200, `"plus"`, true},
-		{"/count?strict=true&" + username + "=+47", 200, ":1", true},
+		{"?" + username + "=Ada+King", 400, "%20", false},
+		{"/count?" + username + "=Ada+King", 400, "%20", false},
+		{"?" + username + "=a+b", 400, "%2B", false}, // whether or not somebody has it
+		{"?strict=false&" + username + "=Ada+King", 200, "[]", true},
+		{"?" + username + "=+47", 200, `"plus"`, false},
+		{"/count?" + username + "=+48", 200, ":0", false},
 		{"?" + username + "=%2B47", 200, `"plus"`, false},
 		{"?" + username + "=Ada%20King", 200, `"space"`, false},
 		{"?filter=" + username + "=%22Ada+King%22", 200, `"space"`, false},
@@ -196,9 +198,7 @@ func TestABarePlusInAUniqueValueGetsAWarning(t *testing.T) {
 	}
 
 	r.constrain(shard.Checking, "email", username)
-	if got := r.Must(200, "GET", "/api/user?after=&"+username+"=Ada+King", ""); got.Header.Get(api.WarningHeader) == "" {
-		t.Error("the scan that stands in for a lookup has no warning")
-	}
+	r.Must(400, "GET", "/api/user?after=&"+username+"=Ada+King", "") // in the scan that stands in for a lookup
 }
 
 func TestALookupRespondsLikeAnIndexOrAScan(t *testing.T) {
@@ -213,7 +213,7 @@ func TestALookupRespondsLikeAnIndexOrAScan(t *testing.T) {
 
 	lookups := []string{"/count?email=ada@x", "/count?email=ada@x&group=2", "/count?email=gone@x"}
 	for _, filter := range []string{"email=ADA@x", "email=a+b%20c@x", "email=gone@x", "email=old@x", "email=new@x",
-		"email=nobody", username + "=ada", username + "=Ada", username + "=1", username + "=++++",
+		"email=nobody", username + "=ada", username + "=Ada", username + "=1", username + "=++++&strict=false",
 		username + "=a%20b%20c", username + "=old", "email=ada@x&" + username + "=new"} {
 		for _, more := range []string{"", "&include=meta", "&group=1", "&group=2", "&q=ADA", "&q=zz", "&limit=1",
 			"&limit=1&after=", "&after=" + api.EncodeCursor("u2"), "&attributes.role=x", "&created_before=2001-01-01"} {
@@ -233,7 +233,7 @@ func TestALookupRespondsLikeAnIndexOrAScan(t *testing.T) {
 		}
 	}
 	for value, id := range map[string]string{"a+b%20c": "u1", "a+b+c": "u3", "a%2Bb%2Bc": "u3", "a%20b+c": "u4"} {
-		if got := r.transcript("?" + username + "=" + value); strings.Count(got, `"id"`) != 1 || !strings.Contains(got, id) {
+		if got := r.transcript("?strict=false&" + username + "=" + value); strings.Count(got, `"id"`) != 1 || !strings.Contains(got, id) {
 			t.Errorf("%s: got %s, want only %s: a login must not find a user with a space for a plus", value, got, id)
 		}
 	}
@@ -284,7 +284,7 @@ func TestAScanDuringACheckNeverMisleadsALogin(t *testing.T) {
 	r.constrain(shard.Checking, username)
 
 	const path = "/api/user?" + username + "="
-	for value, want := range map[string]int{"a%20b": 1, "a+b": 0, "nobody": 0} {
+	for value, want := range map[string]int{"a%20b": 1, "a+b&strict=false": 0, "nobody": 0} {
 		if got := r.Must(200, "GET", path+value, "").Body; strings.Count(got, `"id"`) != want {
 			t.Errorf("%s: got %s, want %d users", value, got, want)
 		}

@@ -137,7 +137,7 @@ func doubtCondition(c *condition, user *shard.Record) (reason string) {
 		return ""
 	}
 
-	values := ValuesAt(user.Attributes, c.Keys, familyOf(term) == search.Equality)
+	values := ValuesAt(user.Attributes, c.Keys, true)
 	if missed := missedSpelling(c, values); missed != "" {
 		return fmt.Sprintf("its %s differs from %s only in case or surrounding spaces", c.Name, missed)
 	}
@@ -182,7 +182,7 @@ func missedSpelling(c *condition, values []string) string {
 
 // doubtExclusion explains why a value that a condition rules out was probably meant to spare a user, or returns "".
 func doubtExclusion(c *condition, user *shard.Record, findsAnybody func(filter string) bool) string {
-	values, holders := ValuesAt(user.Attributes, c.Keys, true), "%s=%s OR %[1]s:%[2]s"
+	values, holders := ValuesAt(user.Attributes, c.Keys, true), "%s:%s"
 	if c.Name == shard.EmailField {
 		values, holders = []string{search.Quote(user.Email)}, "%s=%s"
 	} else if c.Keys == nil || seeksOtherTypes(c) {
@@ -195,8 +195,6 @@ func doubtExclusion(c *condition, user *shard.Record, findsAnybody func(filter s
 			switch {
 			case isBlank(value), isBlank(excluded):
 				continue
-			case value == excluded:
-				return fmt.Sprintf("its %s has %s inside an array; write NOT %[1]s:%[2]s", c.Name, excluded)
 			case strings.Trim(value, `"`) == strings.Trim(excluded, `"`) && !isNamed(c, value):
 				return "its " + c.Name + " " + mismatch(value, search.Term{Op: search.Equal, Value: excluded})
 			case isCorrected || !isTypo(value, excluded) || isNamed(c, value):

@@ -164,7 +164,8 @@ func queriesFor(f Field, values []Value) (queries []url.Values) {
 			if f.PerGroup {
 				filter += fmt.Sprint(" AND group=", group)
 			}
-			queries = append(queries, url.Values{"filter": {filter}, "limit": {"1000"}})
+			// A value with a * or a % is no mistake here.
+			queries = append(queries, url.Values{"filter": {filter}, "strict": {"false"}, "limit": {"1000"}})
 		}
 	}
 

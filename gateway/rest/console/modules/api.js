@@ -78,7 +78,7 @@ export const readUsers = async (parameters, cursor, wanted, signal) => {
   return {users, next: cursor, warning, source};
 };
 
-export const countUsers = async (filter, signal) => plain((await read('count' + queryOf({filter}), signal)).body).count;
+export const countUsers = async (query, signal) => plain((await read('count' + queryOf(query), signal)).body).count;
 
 // readUser takes the ETag from the body, because a proxy that compresses a response marks the header's as weak, which
 // If-Match would never accept.

@@ -16,7 +16,7 @@ const fieldOrLogin = /^\w+:[^\s"]+$/; // such as email:ann@example.org
 const personalName = /^[\p{L}\p{M} '’]+$/u;
 
 /**
- * quote escapes what looks like a wildcard, or the gateway would warn about a filter that nobody has typed.
+ * quote escapes what looks like a wildcard, or the gateway would refuse a filter that nobody has typed.
  * @param {string} value
  * @returns {string}
  */
@@ -40,8 +40,7 @@ const conditionsFor = (value, {unique, privateKeys}) => {
     if (!key || privateKeys.includes(key)) continue;
     keys.push(key);
     const conditions = constraint.endsWith('+per-group') ? scans : lookups;
-    const operator = constraint.includes('+each') ? ':' : '=';
-    for (const spelling of spellings) conditions.push(pathOf('attributes', key) + operator + quote(spelling));
+    for (const spelling of spellings) conditions.push(`${pathOf('attributes', key)}=${quote(spelling)}`);
   }
   return {lookups, scans, keys};
 };
@@ -53,7 +52,7 @@ const conditionsFor = (value, {unique, privateKeys}) => {
  * @returns {Promise<string[]>}
  */
 const satisfied = async (conditions, signal) => {
-  const counts = await Promise.allSettled(conditions.map(filter => countUsers(filter, signal)));
+  const counts = await Promise.allSettled(conditions.map(filter => countUsers({filter}, signal)));
   const found = conditions.filter((_, i) => counts[i].value > 0);
   const unanswered = counts.find(({reason}) => reason && reason.status !== 400);
   if (unanswered && found.length === 0) throw unanswered.reason; // "No users match" might be wrong
@@ -63,11 +62,11 @@ const satisfied = async (conditions, signal) => {
 /**
  * searchFor returns the API's filter for a text. Someone's id, email or unique attribute finds just that user, which
  * spares a scan. A text of only letters may be a name as well; then `first` selects the users to list before the others.
- * Unless the text is a filter, `searched` says where it is sought.
+ * Unless the text is a filter, `searched` says where it is sought, and `strict` lets any word pass with a warning.
  * @param {string} text
  * @param {import('./session.js').Session} session
  * @param {AbortSignal} signal
- * @returns {Promise<{filter: string, first?: string, searched?: string}>}
+ * @returns {Promise<{filter: string, strict?: string, first?: string, searched?: string}>}
  */
 export const searchFor = async (text, session, signal) => {
   const value = text.trim().replace(mailbox, '$1');
@@ -93,8 +92,9 @@ export const searchFor = async (text, session, signal) => {
   const isFilter = !isLiteral && syntax.test(value);
   const words = isLiteral ? quote(value) : isFilter ? text : value.replace(reservedWord, '"$1"');
   const searched = isFilter ? '' : 'name and email' + (whole && `, and whole values of ${whole}`);
-  if (found.length === 0) return {filter: words, searched};
+  const strict = isFilter ? '' : 'false';
+  if (found.length === 0) return {filter: words, strict, searched};
 
   const exact = found.join(' OR ');
-  return mayBeName ? {filter: `${exact} OR (${words})`, first: exact} : {filter: exact};
+  return mayBeName ? {filter: `${exact} OR (${words})`, strict, first: exact} : {filter: exact};
 };

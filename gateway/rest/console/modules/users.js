@@ -14,7 +14,6 @@ import {count, integer, sentence} from './units.js';
 import {readView, rememberColumns, writeView} from './view.js';
 
 const pageSize = 50;
-const attributeEquals = /\battributes\.[^\s=<>!:]+\s*=/;
 
 const state = {
   view: {},
@@ -45,7 +44,6 @@ const showUsers = () => {
 
 const describePage = ({view, rows, total, failed}) => {
   if (rows === null) return failed ? '' : 'Loading …';
-  if (rows === 0 && attributeEquals.test(view.filter)) return 'No users match. To look into an array, write : instead of =';
   if (rows === 0 && login.test(view.filter)) return 'No users match. To filter by an attribute, write attributes.KEY:VALUE';
   if (rows === 0) return view.filter ? 'No users match' : 'No users yet';
   const before = (view.page - 1) * pageSize, range = `${integer.format(before + 1)}–${integer.format(before + rows)}`;
@@ -77,7 +75,7 @@ const loadSearch = () => {
 const loadTotal = async () => {
   const signal = restart('total');
   state.total = null;
-  const total = await state.search.then(({filter}) => countUsers(filter, signal)).catch(error => error);
+  const total = await state.search.then(({filter, strict}) => countUsers({filter, strict}, signal)).catch(error => error);
   if (signal.aborted) return;
   state.total = total;
   showPager();
@@ -86,7 +84,7 @@ const loadTotal = async () => {
 // readPage returns the page of a view, or the last page if it lies beyond the end. A link has only a page's number, so
 // readPage skips to it from the nearest known cursor.
 const readPage = async (view, cursors, signal) => {
-  const {filter, first, searched} = await state.search, query = {filter, order_by: view.order};
+  const {filter, strict, first, searched} = await state.search, query = {filter, strict, order_by: view.order};
   const known = cursors.slice(0, view.page).findLastIndex(cursor => typeof cursor === 'string');
   const skipped = await readUsers({...query, fields: 'id'}, cursors[known], (view.page - 1 - known) * pageSize, signal);
   const {users, next, warning, source} = await readUsers({...query, include: 'meta'}, skipped.next, pageSize, signal);
