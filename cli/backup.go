@@ -136,8 +136,8 @@ func (flags backupFlags) Run(std command.Streams, parent *backupCommands) error 
 		aside := shell.Quote(dir + start.Format("-20060102-150405"))
 		return fmt.Errorf("%w\nIf the gateway is the right one, use a new directory, or move the old backup aside:\n"+
 			"  mv %s %s\nA service then starts a new backup by itself. To give the new cluster the old one's users, run:\n"+
-			"  tandem restore %[3]s\nIf you have erased users, add --except-ids-from with their list, or they come back.\n"+
-			"Off-site copies of the new cluster need a new RESTIC_REPOSITORY",
+			"  tandem restore %[3]s\nIf you have erased users since its last run, add --except-ids-from with their list, "+
+			"or they come back.\nOff-site copies of the new cluster need a new RESTIC_REPOSITORY",
 			err, shell.Quote(dir), aside)
 	case errors.Is(err, backup.ErrUnreachable):
 		return command.Exit(ExitUnreachable, err)

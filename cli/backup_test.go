@@ -157,9 +157,9 @@ func TestBackupRefusesOtherDirectories(t *testing.T) {
 		t.Errorf("a foreign directory was changed: %v", entries)
 	}
 
-	_ = os.WriteFile(filepath.Join(foreign, manifest.Name), []byte(`{"format":4,"crc32c":"other"}`), 0o600)
+	_ = os.WriteFile(filepath.Join(foreign, manifest.Name), []byte(`{"format":5,"crc32c":"other"}`), 0o600)
 	for _, command := range [][]string{{"backup"}, {"backup", "verify"}, {"restore"}} {
-		expectRun(t, 1, "has backup format 4", append(command, foreign, "--gateway", f.url)...)
+		expectRun(t, 1, "has backup format 5", append(command, foreign, "--gateway", f.url)...)
 	}
 
 	// A file that someone adds to a backup is left alone.

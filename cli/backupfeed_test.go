@@ -47,8 +47,10 @@ type mockFeed struct {
 	mutex       sync.Mutex
 	incarnation string
 	indexes     []string
-	indexed     string   // the value of api.IndexedHeader
-	since       []string // the resume token that each connection requested
+	indexed     string                // the value of api.IndexedHeader
+	erasures    map[int][]api.Erasure // by shard
+	refusal     http.HandlerFunc      // if set, it responds instead of the list of erasures
+	since       []string              // the resume token that each connection requested
 }
 
 func newMockFeed(t *testing.T) *mockFeed {
@@ -59,6 +61,10 @@ func newMockFeed(t *testing.T) *mockFeed {
 		if r.URL.Path != api.FeedPath {
 			f.mutex.Lock()
 			defer f.mutex.Unlock()
+			if r.URL.Path == api.ErasuresPath {
+				f.serveErasures(w, r)
+				return
+			}
 			for field := range r.URL.Query() {
 				if !slices.Contains(f.indexes, field) {
 					w.WriteHeader(http.StatusBadRequest)

@@ -65,7 +65,7 @@ func TestSavedBackupsRestore(t *testing.T) {
 					q.Method, q.URL.Path = http.MethodGet, "/admin/private"
 					return 0
 				}
-				if strings.HasPrefix(q.URL.Path, "/admin/") { // the fake nodes never answer a request for an index
+				if strings.HasPrefix(q.URL.Path, "/admin/") && q.URL.Path != api.ErasuresPath { // the fake nodes never answer a request for an index
 					return http.StatusForbidden
 				}
 				return 0

@@ -24,7 +24,7 @@ type restoreFlags struct {
 	Partial   bool     `help:"Restore what is intact, although files of the backup are damaged." env:"-"`
 	DryRun    bool     `name:"dry-run" help:"Check the backup and count the users at that time, without contacting the gateway. With --overwrite, list what would be written, field by field." env:"-"`
 
-	ExceptIDsFrom []string `name:"except-ids-from" help:"Never create, change or delete the users in this file, such as those erased on request. It has the format of --ids-from." sep:"none" placeholder:"FILE" env:"-"`
+	ExceptIDsFrom []string `name:"except-ids-from" help:"Never create, change or delete the users in this file. It has the format of --ids-from." sep:"none" placeholder:"FILE" env:"-"`
 
 	Lines map[int]int64 `help:"With --at, use so many lines of a shard's file, whatever their times: for a time that a wrong clock has made ambiguous." mapsep:"," placeholder:"SHARD=N" env:"-"`
 	command.SummaryFlags
@@ -35,7 +35,7 @@ func (restoreFlags) Help() string {
 	return "Creates the users, indexes and unique constraints of a backup in a cluster that has no users, with any " +
 		"number of nodes and shards, and then compares the cluster with the backup. Only --overwrite changes users, " +
 		"and only --prune deletes any. Existing users keep their private attributes and login_blocked, unless you " +
-		"add --private; a deleted user comes back with those of the restored time. " +
+		"add --private; a deleted user comes back with those of the restored time. Erased users never come back. " +
 		"Exit code: 0 every selected user equals the backup, apart from what it keeps, 1 refused (such as a cluster " +
 		"with users, a token that may not write, or a time that is not covered or ambiguous), 2 incomplete (the " +
 		"output shows how to continue), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing, " +

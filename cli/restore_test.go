@@ -139,6 +139,8 @@ func TestRefusedTokenExitsWith1(t *testing.T) {
 		switch {
 		case r.Method == http.MethodPost:
 			w.WriteHeader(http.StatusForbidden)
+		case r.URL.Path == api.ErasuresPath:
+			fmt.Fprint(w, `{"shards":4}`)
 		case r.URL.Path != api.FeedPath:
 			fmt.Fprint(w, `{"count":0}`)
 		case r.URL.Query().Get("since") == "":

@@ -37,6 +37,7 @@ type userCommands struct {
 	Create createFlags `cmd:"" help:"Create a user."`
 	Update updateFlags `cmd:"" help:"Change the given fields of a user, or of all that match a filter."`
 	Delete deleteFlags `cmd:"" help:"Delete a user, or all that match a filter."`
+	Erase  eraseFlags  `cmd:"" help:"Delete users for good, so that no restore or undo brings them back."`
 	List   listFlags   `cmd:"" help:"List users."`
 	Count  countFlags  `cmd:"" help:"Print the number of users."`
 }

@@ -88,7 +88,7 @@ func Compare(ctx context.Context, plan Plan, census Census, shard int) iter.Seq2
 
 		for part, err := range Fold(ctx, plan, shard) {
 			if err == nil {
-				err = join(part.Users, &parts[part.ID.Part], plan.Kept, yield)
+				err = join(append(part.Users, part.Erased...), &parts[part.ID.Part], plan.Kept, yield)
 			}
 			if err != nil && err != errStopped {
 				yield(Pair{}, err)

@@ -17,6 +17,8 @@ type Part struct {
 	// Users are in order of first appearance in the backup. That is mostly the key order of the nodes' stores, and the
 	// nodes insert users fastest in that order.
 	Users []User
+	// Erased would be among Users, but for an erasure. They have no JSON.
+	Erased []User
 }
 
 // table holds the users of a part while its writes are replayed.
@@ -64,7 +66,7 @@ func Fold(ctx context.Context, plan Plan, shard int) iter.Seq2[Part, error] {
 }
 
 // replay passes each write to a shard's selected users to visit, up to the plan's time. The user's JSON is empty for
-// a delete, and valid only during the call. Of a damaged file, it replays the intact lines.
+// a delete or an erased version, and valid only during the call. Of a damaged file, it replays the intact lines.
 //
 // replay stops at the first event after that time, even if later events have slightly earlier times (see CheckDates).
 // The result is therefore always a prefix of the shard's log.
@@ -115,6 +117,9 @@ func replay(ctx context.Context, plan Plan, shard int, visit func(User) error) e
 			if err != nil {
 				return directory.Corrupt(plan.Dir, source.File, fmt.Errorf("line %d: %w", read, err))
 			}
+			if isErased(plan, line) {
+				text, created = text[:0], erased
+			}
 			if err = visit(User{line.User.ID, text, created}); err != nil {
 				return err
 			}
@@ -145,7 +150,15 @@ func apply(t table, write User) table {
 
 // finish returns the users that exist after all writes.
 func finish(t table, id PartID) Part {
-	return Part{ID: id, Users: slices.DeleteFunc(t.users, func(u User) bool { return !u.Exists() })}
+	part := Part{ID: id}
+	for _, user := range t.users {
+		if user.IsErased() {
+			part.Erased = append(part.Erased, user)
+		}
+	}
+	part.Users = slices.DeleteFunc(t.users, func(u User) bool { return !u.Exists() })
+
+	return part
 }
 
 // Digest returns the digest of a part's users.

@@ -53,6 +53,9 @@ type Plan struct {
 	// recorded.
 	Plain bool
 
+	// Erased has the versions that count as deleted, whatever the time.
+	Erased manifest.Erased
+
 	// Kept are the attributes that an undo leaves as they are in the users that exist.
 	Kept []string
 }
@@ -78,6 +81,8 @@ func Prepare(dir *os.Root, choice Choice, partBytes int64) (plan Plan, err error
 	if err != nil {
 		return Plan{}, err
 	}
+
+	plan.Erased = plan.Manifest.Erased
 
 	if choice.Pin != "" {
 		plan, err = pinned(plan, choice.Pin)

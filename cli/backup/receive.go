@@ -66,6 +66,9 @@ func read(ctx context.Context, r *run, done func() bool) (err error) {
 		if len(r.indexes) > 0 {
 			isDue = recordIndexes(r, <-r.indexes) || isDue
 		}
+		if isDue && err == nil {
+			err = tolerate(r, recordErasures(context.WithoutCancel(ctx), r, maxErasurePause))
+		}
 		if isDue {
 			failure = commit(r, cutoff(r))
 			err = cmp.Or(fail(r, failure), err)
@@ -79,6 +82,9 @@ func read(ctx context.Context, r *run, done func() bool) (err error) {
 		}
 	}
 
+	if !r.erasuresFailed {
+		err = cmp.Or(err, tolerate(r, recordErasures(context.WithoutCancel(ctx), r, maxErasurePause)))
+	}
 	failure := commit(r, cutoff(r))
 
 	return cmp.Or(fail(r, failure), err)
@@ -148,6 +154,7 @@ func store(r *run, batch httpapi.Batch, at api.FeedLine) error {
 	directory.Checkpoint(&r.writer, at)
 	r.uncommitted = true
 	r.caughtUp = r.caughtUp || at.CaughtUp
+	r.erasuresDue = r.erasuresDue || at.CaughtUp
 
 	if wasOpen && !r.writer.Manifest.Open && !r.isNext {
 		progress.Note(r.display, "the cluster no longer has all events since the last backup, so shards are copied "+

@@ -13,6 +13,7 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
+	"tandem/shard"
 )
 
 // ErrIncomplete marks a run that ended early. What it committed is kept, and the next run continues from there.
@@ -64,6 +65,10 @@ type run struct {
 	askedAt       time.Time
 	indexesFailed bool
 
+	erasuresDue    bool                   // the backup has caught up since it last read the erasures
+	erasuresRead   map[int]shard.Position // by shard: the last erasure that this run has read
+	erasuresFailed bool
+
 	users   uint64       // number of users in the cluster when this run began to copy
 	copying map[int]bool // the shards that this run has copied, or is copying
 }
@@ -100,7 +105,8 @@ func Take(ctx context.Context, gateway httpapi.Client, o Options, display progre
 
 	if err == nil {
 		awaitIndexes(ctx, &r)
-		err = fail(&r, commit(&r, cutoff(&r)))
+		missed := recordErasures(ctx, &r, o.Wait)
+		err = cmp.Or(fail(&r, commit(&r, cutoff(&r))), outcome(r, missed, false))
 	}
 	r.Manifest = r.writer.Manifest
 
@@ -231,6 +237,7 @@ func renew(ctx context.Context, r *run) error {
 	if err == nil || r.failed || next.failed || errors.Is(err, ErrOtherCluster) || errors.Is(err, httpapi.ErrGap) {
 		_ = directory.RemoveNext(r.dir) // if this fails, the next run tries again
 	}
+	r.erasuresDue = r.erasuresDue || err == nil
 	r.Copied += next.Copied
 	r.Renewed = r.Renewed || err == nil
 

@@ -22,6 +22,12 @@ type User struct {
 // it, so any time matches it.
 const Unrecorded = -1
 
+// erased takes the place of the creation time in a user that has no JSON because it was erased.
+const erased = -2
+
+// IsErased reports whether only an erasure keeps the user from existing at the restored time.
+func (u User) IsErased() bool { return u.Created == erased }
+
 // Exists reports whether the user existed at the restored time.
 func (u User) Exists() bool { return len(u.JSON) > 0 }
 

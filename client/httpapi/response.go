@@ -116,7 +116,7 @@ func refusal(response *http.Response) failure {
 		target := *response.Request.URL
 		target.RawQuery = ""
 		f = failure{permanent: true, error: flagErrorf("no gateway at %s (--gateway): %s", target.Redacted(), text)}
-		f.noRoute = true
+		f.noRoute, f.problem = true, problem
 	}
 
 	return f

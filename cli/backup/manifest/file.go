@@ -18,12 +18,13 @@ import (
 
 // Format is the latest version of the backup format. Raise it if an earlier release would misread a backup, or lose
 // users or restorable times when it extends it.
-const Format = 3
+const Format = 4
 
 // A backup has the lowest format that holds it, so that earlier releases can still use it.
 const (
-	plainFormat  = 1 // without attributes and constraints
-	publicFormat = 2 // without private attributes
+	plainFormat   = 1 // without attributes and constraints
+	publicFormat  = 2 // without private attributes
+	privateFormat = 3 // without erasures
 )
 
 // The manifest's name, and the name under which the next one is written.
@@ -111,8 +112,10 @@ func Decode(text []byte) (m Manifest, err error) {
 func formatOf(m Manifest) int {
 	hasConstraints := slices.ContainsFunc(m.Indexes, func(set IndexSet) bool { return len(set.Unique) > 0 })
 	switch {
-	case len(m.Private) > 0:
+	case len(m.Erased) > 0:
 		return Format
+	case len(m.Private) > 0:
+		return privateFormat
 	case m.Attributes == SomeAttributes || hasConstraints:
 		return publicFormat
 	}

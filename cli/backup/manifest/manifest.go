@@ -27,6 +27,9 @@ type Manifest struct {
 	// them, which only makes an undo mark more.
 	Public []PublicPeriod `json:"public,omitempty"`
 
+	// Erased only grows, even if a recovered cluster has lost some of its erasures.
+	Erased Erased `json:"erased,omitempty"`
+
 	// Attributes says whether a line has ever had attributes. It is empty if a release that does not know them wrote
 	// the manifest. Such a release may still have stored some, because it keeps the feed's lines as they are.
 	Attributes string `json:"attributes,omitempty"`

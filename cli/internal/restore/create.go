@@ -40,6 +40,10 @@ func fillCluster(ctx context.Context, j job) error {
 			j.flags.Gateway, shard.Quantity(users, "user"))
 	}
 
+	j.plan, err = withClusterErasures(ctx, j)
+	if err != nil {
+		return unusableGateway(err)
+	}
 	j.plan.Plain, err = isPlainTarget(ctx, j)
 	if err == nil {
 		j, err = markPrivate(ctx, j)
@@ -101,6 +105,7 @@ func fillCluster(ctx context.Context, j job) error {
 	progress.Stop(display)
 
 	j.summary.Created, j.summary.Unchanged = result.created, result.done-result.created-result.rejected.count
+	j.summary.Erased = result.erased
 	addDifferences(j.summary, map[string]sample{"rejected": result.rejected, "valueTaken": result.yielded})
 	if err != nil {
 		return stopped(ctx, err, resume)
@@ -130,6 +135,7 @@ func reportCreated(j job, result createResult, differences string) error {
 		fmt.Fprintf(j.text, "%s created; %s\n", shard.Quantity(result.created, "user"),
 			command.Agreeing(existed, "existed already and was left as it is", "existed already and were left as they are"))
 	}
+	reportErased(j)
 	if result.users == 0 && exact {
 		fmt.Fprintf(j.Log, emptyWarning, j.plan.Manifest.Incarnation)
 	}
@@ -214,6 +220,7 @@ type createResult struct {
 	share    float64 // estimated fraction of all users that has been read, from the number of parts read
 	done     int64   // number of users that were created, rejected, or present already
 	created  int64
+	erased   int64 // number of users that were left out
 	rejected sample
 
 	yielded sample          // the users that lack a unique value, because another user had it
@@ -225,6 +232,7 @@ type createResult struct {
 type foldedPart struct {
 	id      backup.PartID
 	digest  backup.Digest
+	erased  int
 	present bool // the cluster has exactly these users already
 }
 
@@ -313,7 +321,7 @@ func readShards(ctx context.Context, plan backup.Plan, present digests, parts ch
 
 				digest := part.Digest()
 				isPresent := present[part.ID] == digest
-				parts <- foldedPart{part.ID, digest, isPresent}
+				parts <- foldedPart{part.ID, digest, len(part.Erased), isPresent}
 				if !isPresent && !submitUsers(ctx, plan, part.Users, batches) {
 					return ctx.Err()
 				}
@@ -349,6 +357,7 @@ func submitUsers(ctx context.Context, plan backup.Plan, users []backup.User, bat
 func countPart(r createResult, plan backup.Plan, part foldedPart) createResult {
 	r.digests[part.id] = part.digest
 	r.users += part.digest.Users
+	r.erased += int64(part.erased)
 	r.share += 1 / float64(len(plan.Sources)*plan.Sources[part.id.Shard].Parts)
 	if part.present {
 		r.done += part.digest.Users

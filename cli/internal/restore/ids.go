@@ -43,8 +43,7 @@ func selectedIDs(flags Flags, stdin io.Reader) ([]string, error) {
 	return slices.Compact(ids), nil
 }
 
-// exceptedIDs is like selectedIDs, for --except-ids-from. A list of erased users may still be empty, so it only reports
-// the number.
+// exceptedIDs is like selectedIDs, for --except-ids-from. Such a list may be empty, so it only reports the number.
 func exceptedIDs(flags Flags, std command.Streams) (ids []string, _ error) {
 	for _, path := range flags.ExceptIDsFrom {
 		listed, err := readIDs(path, std.In)
@@ -59,7 +58,7 @@ func exceptedIDs(flags Flags, std command.Streams) (ids []string, _ error) {
 	return slices.Compact(ids), nil
 }
 
-// exceptFlags returns the flags without which a suggested command would bring erased users back.
+// exceptFlags returns the flags without which a suggested command would write the excepted users.
 func exceptFlags(flags Flags) (text string) {
 	for _, path := range flags.ExceptIDsFrom {
 		text += " --except-ids-from " + shell.Quote(path)

@@ -253,9 +253,11 @@ func countBackup(ctx context.Context, j job) error {
 				return command.UnusableBackup(err)
 			}
 			users += len(part.Users)
+			j.summary.Erased += int64(len(part.Erased))
 		}
 	}
 	fmt.Fprintf(j.text, "dry run: the state at %s has %s\n", stateTime(j.plan), shard.Quantity(users, "user"))
+	reportErased(j)
 	if users == 0 && len(lostShards(j.plan)) == 0 {
 		fmt.Fprintf(j.Log, emptyWarning, j.plan.Manifest.Incarnation)
 	}

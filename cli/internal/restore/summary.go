@@ -13,7 +13,8 @@ type jsonSummary struct {
 	Created   int64  `json:"created"`
 	Changed   int64  `json:"changed"`
 	Deleted   int64  `json:"deleted"`
-	Unchanged int64  `json:"unchanged"` // they equal the backup or, without --overwrite, exist already
+	Unchanged int64  `json:"unchanged"`       // they equal the backup or, without --overwrite, exist already
+	Erased    int64  `json:"erased,omitzero"` // left out
 
 	Differences map[string]difference `json:"differences"` // by cause
 	LostShards  []int                 `json:"lostShards"`

@@ -27,6 +27,7 @@ import (
 // undoResult counts the selected users by what was done with them, or in a dry run would be.
 type undoResult struct {
 	equal, created, updated, deleted int64
+	erased                           int64 // their versions in the backup are left out; a newer user may have the id
 
 	newer    sample // they did not exist at the backup's time, and --prune was not given
 	unpruned sample // they would have been deleted, if their shard's file were intact
@@ -85,6 +86,13 @@ func startUndo(ctx context.Context, j job) (*undo, error) {
 		return nil, stopped(ctx, err, repeat)
 	}
 
+	// After the census, or a user that is erased during it would be missing from the cluster, and be created again.
+	j.plan, err = withClusterErasures(ctx, j)
+	if err != nil {
+		census.Close()
+		return nil, stopped(ctx, err, repeat)
+	}
+
 	sender := bulk.NewSender(bulk.Post, command.RequestTimeout, nil) // sendWrites sets where its notes go
 
 	return &undo{j, census, sender, progress.Start(j.Log), repeat, undoResult{incomplete: map[string]bool{}}}, nil
@@ -100,6 +108,7 @@ func finishUndo(ctx context.Context, u *undo, err error) error {
 	j.summary.Complete = err == nil
 	j.summary.Created, j.summary.Changed = r.created, r.updated
 	j.summary.Deleted, j.summary.Unchanged = r.deleted, r.equal
+	j.summary.Erased = r.erased
 	addDifferences(j.summary, map[string]sample{"unknownId": r.unknown, "notInBackup": r.newer,
 		"damagedShard": r.unpruned, "writtenMeanwhile": r.raced, "rejected": r.rejected, "valueTaken": r.blocked,
 		"idReused": r.reused, "privateKept": r.kept})
@@ -201,7 +210,12 @@ func pendingWrites(ctx context.Context, j job, census backup.Census, r *undoResu
 					known[i] = true
 				}
 
+				if pair.IsErased() {
+					r.erased++
+				}
+
 				switch {
+				case pair.IsErased() && !pair.Seen.Exists():
 				case pair.User.Matches(pair.Whole):
 					r.equal++
 				case pair.Matches(pair.Seen):
@@ -253,6 +267,7 @@ func describeUndo(r undoResult, dryRun bool) string {
 func reportUndo(j job, r undoResult, repeat string) error {
 	fmt.Fprintf(j.text, "%s at %s (%v)\n", describeUndo(r, j.flags.DryRun), stateTime(j.plan),
 		time.Since(j.start).Round(time.Millisecond))
+	reportErased(j)
 	fmt.Fprint(j.text,
 		listSample("users that keep other private attributes or blocks, which only --private restores", r.kept),
 		listSample("deleted users that come back with the private attributes of that time, such as passwords", r.revived),

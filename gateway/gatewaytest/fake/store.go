@@ -102,6 +102,8 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 		return s.page(m)
 	case wire.Search:
 		return s.search(m)
+	case wire.Erasures: // the fake nodes cannot erase
+		return &wire.Message{Kind: wire.Page}
 	case wire.Changes:
 		return s.changes(name, m)
 	}

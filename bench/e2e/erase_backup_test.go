@@ -1,0 +1,54 @@
+package e2e
+
+import (
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestErasedUserStaysErased(t *testing.T) {
+	t.Parallel()
+	c, dir, older := startPlan(t, planTest(t, 3)), t.TempDir(), filepath.Join(t.TempDir(), "older")
+	expect := func(c *testCluster, says string, args ...string) {
+		t.Helper()
+		if said := c.mustTandem(args...); !strings.Contains(said, says) {
+			t.Errorf("tandem %q: got %q, want %q", args, said, says)
+		}
+	}
+
+	for _, id := range []string{"ada", "bob", "eve"} {
+		c.putWhole(id, id+"@e", 1, "")
+	}
+	at := c.backUpNow(dir)
+	c.mustTandem("backup", "verify", dir, "--copy-to", older)
+
+	c.mustTandem("user", "delete", "bob")
+	c.mustTandem("user", "delete", "eve")
+	expect(c, `{"id":"ada","erased":true,"existed":true}`+"\n"+`{"id":"eve","erased":true,"existed":false}`,
+		"user", "erase", "ada", "eve", "-o", "json")
+
+	// Only the cluster knows of the erasures so far.
+	expect(c, "2 users left out as erased", "restore", older, "--overwrite")
+	expect(c, "2 users left out as erased", "restore", older, "--resume")
+	c.eventually(http.StatusNotFound, "GET", "/api/user/ada", "")
+	c.expectWhole("bob", "bob@e", "")
+
+	c.putWhole("ada", "new@e", 1, "")
+	c.mustTandem("backup", dir)
+
+	// The new cluster knows nothing of them.
+	fresh := startPlan(t, planTest(t, 3))
+	fresh.eventually(http.StatusOK, "GET", "/api/user/count", "")
+	expect(fresh, "2 users left out as erased", "restore", dir, at)
+	expect(fresh, "1 user created, 0 changed", "restore", dir, "--overwrite")
+	if got, want := fresh.exportedUsers(), c.exportedUsers(); len(got) != 2 || !slices.Equal(got, want) {
+		t.Errorf("got the users %q, want %q", got, want)
+	}
+
+	// Its own erasure holds against the backup of the first cluster.
+	expect(fresh, "erased bob", "user", "erase", "bob")
+	expect(fresh, "1 user left out as erased", "restore", dir, "--overwrite")
+	fresh.eventually(http.StatusNotFound, "GET", "/api/user/bob", "")
+}

@@ -1,0 +1,105 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/go-json-experiment/json"
+	"golang.org/x/sync/errgroup"
+
+	"tandem/gateway/api"
+	"tandem/shard"
+)
+
+// erasureReaders is for how many shards ReadErasures asks at a time.
+const erasureReaders = 8
+
+// EraseUser deletes a user, if it exists, and records that its versions so far must never be restored. It needs the
+// admin role.
+func EraseUser(c Client, id string) error {
+	path := api.ErasuresPath + "/" + url.PathEscape(id)
+	_, err := send(c, request{method: http.MethodPut, path: path, success: http.StatusNoContent})
+	if isUnknownToGateway(err) {
+		return fmt.Errorf("the gateway's release may be too early to erase users: %w", err)
+	}
+
+	return err
+}
+
+// ReadErasures returns the erasures that follow a position in each of some shards, as one page for each shard. After an
+// error, the pages have what was read until then. A gateway of an earlier release yields no pages.
+func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePage, error) {
+	shards := slices.Sorted(maps.Keys(after))
+	pages := make([]api.ErasurePage, len(shards))
+
+	var readers errgroup.Group
+	readers.SetLimit(erasureReaders)
+	for i, s := range shards {
+		readers.Go(func() (err error) {
+			pages[i], err = readShardErasures(c, s, after[s])
+			return err
+		})
+		if i > 0 {
+			continue
+		}
+
+		// A gateway of an earlier release lacks the route, and responds with 404 or, to a token without the admin role,
+		// with 403. A token that may not read at all gets that for a count too.
+		err := readers.Wait()
+		isEarlier := isUnknownToGateway(err)
+		if StatusOf(err) == http.StatusForbidden && ProblemOf(err).Detail != "" {
+			_, err = send(c, countOnce())
+			isEarlier = !IsDenied(err)
+		}
+		if isEarlier {
+			return nil, nil
+		}
+	}
+	err := readers.Wait()
+
+	found := map[int]api.ErasurePage{}
+	for i, page := range pages {
+		if page.Shards > 0 {
+			found[shards[i]] = page
+		}
+	}
+
+	return found, err
+}
+
+// isUnknownToGateway reports whether the gateway itself, and not a proxy before it, does not know a request's path.
+func isUnknownToGateway(err error) bool { return lacksRoute(err) && ProblemOf(err).Detail != "" }
+
+// readShardErasures joins the pages of one shard.
+func readShardErasures(c Client, s int, after shard.Position) (all api.ErasurePage, _ error) {
+	query := url.Values{"shard": {fmt.Sprint(s)}}
+	if after != (shard.Position{}) {
+		query.Set("after", fmt.Sprintf("%d.%d", after.Epoch, after.LSN))
+	}
+
+	for {
+		got, err := send(c, request{method: http.MethodGet, path: api.ErasuresPath + "?" + query.Encode()})
+		if err != nil {
+			return all, err
+		}
+
+		var page api.ErasurePage
+		if json.Unmarshal(got.body, &page) != nil || page.Shards <= 0 || page.Shards > shard.MaxShards {
+			return all, errNotGateway
+		}
+		if all.Shards > 0 && page.Incarnation != all.Incarnation {
+			return all, errors.New("the gateway has changed its cluster")
+		}
+		all.Incarnation, all.Shards = page.Incarnation, page.Shards
+		all.Erasures = append(all.Erasures, page.Erasures...)
+
+		if page.Next == "" {
+			return all, nil
+		}
+		query.Set("after", page.Next)
+	}
+}
