@@ -99,7 +99,7 @@ func startWithFieldIndexes(t *testing.T) *bus.Wiring {
 	node := startCluster(t)[0]
 	eventually(t, "the directory has the format for field indexes", func() bool {
 		identity, err := store.ReadIdentity(node.DB)
-		return err == nil && identity.Format == store.SparseIndexFormat
+		return err == nil && identity.Format >= store.SparseIndexFormat
 	})
 
 	return node

@@ -136,7 +136,8 @@ var minRoles = map[string]string{
 	"GET /admin/indexes": "admin", "PUT /admin/indexes/{name}": "admin", "DELETE /admin/indexes/{name}": "admin",
 	"PUT /admin/unique/{field}": "admin", "DELETE /admin/unique/{field}": "admin",
 	"GET /admin/private": "read", "PUT /admin/private/{key}": "admin", "DELETE /admin/private/{key}": "admin",
-	"GET /session.json": "monitor", "GET /anything": "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",
+	"GET /admin/erasures": "read", "PUT /admin/erasures/{id}": "admin", "DELETE /admin/nodes/{name}": "admin",
+	"DELETE /admin/token-requirement": "admin", "GET /session.json": "monitor", "GET /anything": "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",
 }
 
 // opened maps routes to the setting that makes them public.
