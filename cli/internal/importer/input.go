@@ -91,7 +91,10 @@ func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags 
 			wasEmpty = user.FormerID != "" && isOnline && isEmptyCluster(ctx, gateway)
 		}
 		if isValid {
-			err = protectSecrets(ctx, gateway, &user, tried, &flags, options.Note)
+			var marked []string
+			marked, err = markPrivate(ctx, gateway, user.Secrets, tried, &flags)
+			noteMarked(marked, flags.DryRun, options.Note) // also those before a failure
+			user.exposures = exposuresOf(&user, tried)
 		}
 
 		hasOnlyFormerID := user.FormerID != "" && flags.Match == ""

@@ -32,43 +32,47 @@ type exposure struct {
 	cause error
 }
 
-// protectSecrets makes the attributes private that have a user's secrets, and records in it those that stay public.
-func protectSecrets(ctx context.Context, gateway httpapi.Client, user *fileUser, tried refusals, flags *Flags,
-	note func(string)) error {
-	var fresh [][]string
-	for _, path := range user.Secrets {
-		if _, isTried := tried[path[0]]; !isTried {
-			tried[path[0]] = shard.CheckPrivate(path[0])
-			fresh = append(fresh, path)
-		}
-	}
-	if fresh != nil {
-		if err := markPrivate(ctx, gateway, fresh, tried, *flags, note); err != nil {
-			return fmt.Errorf("%w: %w", errNotPrivate, err)
-		}
-	}
-
+// exposuresOf returns those of a user's secrets whose attributes stay public.
+func exposuresOf(user *fileUser, tried refusals) (exposures []exposure) {
 	for _, path := range user.Secrets {
 		if key := path[0]; tried[key] != nil && !members.IsEmpty(members.At(user.Text, "attributes", key)) {
-			user.exposures = append(user.exposures, exposure{key, tried[key]})
+			exposures = append(exposures, exposure{key, tried[key]})
 		}
 	}
 
-	return nil
+	return exposures
 }
 
-// markPrivate makes the attributes private at which paths start, and says so. It records any refusal in tried, and
-// fails only if the cluster cannot be asked.
-func markPrivate(ctx context.Context, gateway httpapi.Client, paths [][]string, tried refusals, flags Flags,
-	note func(string)) error {
+// addUntried adds to tried the attributes of some secrets that it lacks, and returns the first path into each.
+func addUntried(tried refusals, secrets [][]string) (paths [][]string) {
+	for _, path := range secrets {
+		if _, isTried := tried[path[0]]; !isTried {
+			tried[path[0]] = shard.CheckPrivate(path[0])
+			paths = append(paths, path)
+		}
+	}
+
+	return paths
+}
+
+// markPrivate makes the attributes private that have some secrets, and describes those that were public. It tries each
+// only once, and records any refusal in tried. It fails only if the cluster cannot be asked.
+func markPrivate(ctx context.Context, gateway httpapi.Client, secrets [][]string, tried refusals,
+	flags *Flags) (marked []string, _ error) {
+	paths := addUntried(tried, secrets)
+	if paths == nil {
+		return nil, nil
+	}
+
 	var listed []string
-	if usesCluster(flags) {
+	isOnline := usesCluster(*flags)
+	if isOnline {
 		err := bulk.KeepTrying(ctx, func() (err error) {
 			listed, err = httpapi.PrivateKeys(gateway)
 			return err
 		})
 		if err != nil {
-			return err
+			return nil, fmt.Errorf("%w: %w", errNotPrivate, err)
 		}
 	}
 
@@ -78,9 +82,6 @@ func markPrivate(ctx context.Context, gateway httpapi.Client, paths [][]string, 
 			needed++
 		}
 	}
-
-	var marked []string
-	defer func() { noteMarked(marked, flags, note) }() // also those before a failure
 
 	for _, path := range paths {
 		key := path[0]
@@ -92,8 +93,13 @@ func markPrivate(ctx context.Context, gateway httpapi.Client, paths [][]string, 
 		case needed > shard.MaxPrivate:
 			tried[key] = fmt.Errorf("at most %d attributes can be, and this file needs %d; put several into one object",
 				shard.MaxPrivate, needed)
-		case usesCluster(flags):
-			tried[key] = checkUnused(ctx, flags.Flags, key)
+		case isOnline: // an application reads what stored users have, so a guess must not hide it
+			if isUsed, err := isStored(ctx, flags.Flags, key); err != nil {
+				tried[key] = fmt.Errorf("cannot tell whether stored users have it: %w; run %s", err, addCommand(key))
+			} else if isUsed {
+				tried[key] = fmt.Errorf("stored users have it, and their readers would lose it; if they should, run %s",
+					addCommand(key))
+			}
 		}
 
 		// A key that is listed already is marked again if possible, because only that waits until it holds everywhere.
@@ -103,7 +109,7 @@ func markPrivate(ctx context.Context, gateway httpapi.Client, paths [][]string, 
 			case errors.Is(err, httpapi.ErrPermanent):
 				tried[key] = fmt.Errorf("%w; have an administrator run %s", err, addCommand(key))
 			default:
-				return fmt.Errorf("%s: %w", key, err)
+				return marked, fmt.Errorf("%w: %s: %w", errNotPrivate, key, err)
 			}
 		}
 
@@ -112,26 +118,20 @@ func markPrivate(ctx context.Context, gateway httpapi.Client, paths [][]string, 
 		}
 	}
 
-	return nil
+	return marked, nil
 }
 
-// checkUnused fails if a stored user may have an attribute. Its application reads that, so a guess must not hide it.
-func checkUnused(ctx context.Context, flags httpapi.Flags, key string) error {
+// isStored reports whether a stored user has an attribute.
+func isStored(ctx context.Context, flags httpapi.Flags, key string) (bool, error) {
 	gateway, err := httpapi.NewBulk(flags, command.RequestTimeout+api.ScanTimeout) // a scan sends nothing until it ends
-	var page httpapi.Page
-	if err == nil {
-		query := url.Values{"filter": {shard.AttributePrefix + `"` + key + `":*`}, "limit": {"1"}, "fields": {"id"}}
-		page, err = httpapi.ListUsers(httpapi.WithContext(ctx, gateway), query)
+	if err != nil {
+		return false, err
 	}
 
-	switch {
-	case err != nil:
-		return fmt.Errorf("cannot tell whether stored users have it: %w; run %s", err, addCommand(key))
-	case len(page.Users) > 0:
-		return fmt.Errorf("stored users have it, and their readers would lose it; if they should, run %s", addCommand(key))
-	}
+	query := url.Values{"filter": {shard.AttributePrefix + `"` + key + `":*`}, "limit": {"1"}, "fields": {"id"}}
+	page, err := httpapi.ListUsers(httpapi.WithContext(ctx, gateway), query)
 
-	return nil
+	return len(page.Users) > 0, err
 }
 
 func addCommand(key string) string { return "`tandem private add " + shell.Word(key) + "`" }
@@ -146,13 +146,13 @@ func describePath(path []string) string {
 }
 
 // noteMarked says which attributes have become private, or would.
-func noteMarked(names []string, flags Flags, note func(string)) {
+func noteMarked(names []string, isDryRun bool, note func(string)) {
 	const effect = "; reading them, also in a backup, takes the permission private; "
 	list := strings.Join(names, ", ")
 
 	switch {
 	case names == nil:
-	case flags.DryRun:
+	case isDryRun:
 		note("the import will make these attributes private for all users: " + list + effect + "it stops instead if " +
 			"it lacks the admin role, or if stored users have one as public; --public KEY keeps one public")
 	default:

@@ -26,11 +26,13 @@ type nameParts struct {
 	isLastName  bool // the titles say that the name is only the last name
 }
 
+var noParts = nameParts{first: -1, last: -1}
+
 // findParts returns the parts beside the name in a column. keys are the normalized titles.
 func findParts(keys []string, column int) nameParts {
 	firsts := slices.Concat(firstNameTitles, moreFirstNameTitles, beforeNameTitles)
 	lasts := slices.Concat(lastNameTitles, moreLastNameTitles)
-	own, parts := keys[column], nameParts{first: -1, last: -1}
+	own, parts := keys[column], noParts
 	isFirst, isLast := slices.Contains(firsts, own), slices.Contains(lasts, own)
 	if isFirst { // beside "name", it could be anything that was last
 		lasts = append(lasts, "last")
@@ -61,7 +63,8 @@ func completeName(user *Object, record []members.Member, parts nameParts) (added
 		return strings.TrimSpace(members.Text(record[column].Value))
 	}
 	written := members.Text(user.Values[Name])
-	name, first, last := strings.TrimSpace(written), textAt(parts.first), textAt(parts.last)
+	name := strings.TrimSpace(written)
+	first, last := textAt(parts.first), textAt(parts.last)
 
 	whole := ""
 	switch hasBoth := first != "" && last != ""; {
@@ -85,15 +88,17 @@ func completeName(user *Object, record []members.Member, parts nameParts) (added
 	return added
 }
 
-// completeNested is like completeName, for a name that is the member key of an object.
-func completeNested(user *Object, object []members.Member, key string) {
+// findNestedParts is like findParts, for a name that is the member key of an object.
+func findNestedParts(object []members.Member, key string) nameParts {
 	keys := members.Names(object)
 	for i, name := range keys {
 		keys[i] = normalize(name)
 	}
 	if i := members.Index(object, key); i >= 0 {
-		completeName(user, object, findParts(keys, i))
+		return findParts(keys, i)
 	}
+
+	return noParts
 }
 
 // maxParticle is the most letters of words such as "van", which different parts of a name can share.
@@ -125,7 +130,8 @@ func plainWords(name string) []string {
 	}, norm.NFD.String(name)))
 }
 
-var particles = []string{"van", "von", "de", "der", "den", "del", "della", "da", "di", "dos", "du", "la", "le", "al", "el"}
+var particles = []string{"van", "von", "de", "der", "den", "del", "della", "da", "di", "dos", "du", "la", "le", "al",
+	"el"}
 
 // countNames returns the number of words in a name, without those that only begin a last name.
 func countNames(name string) int {

@@ -101,10 +101,12 @@ func Convert(record []members.Member, l *Layout, rules Rules, isRow bool) Object
 	}
 	switch last := len(named.path) - 1; {
 	case user.Values[Name].Kind() == '{':
-		joinName(&user, l, rules)
+		object, parts := joinName(&user, l, rules)
+		completeName(&user, object, parts)
 	case last >= 0 && named.column >= 0 && named.path[last] == Titles[Name] && !IsMapped(rules, Name):
 		parent := members.At(record[named.column].Value, named.path[:last]...)
-		completeNested(&user, members.Of([]byte(members.Text(parent))), Titles[Name])
+		object := members.Of([]byte(members.Text(parent)))
+		completeName(&user, object, findNestedParts(object, Titles[Name]))
 	default:
 		for _, column := range completeName(&user, record, l.parts) {
 			user.uses[column] = max(user.uses[column], copied)

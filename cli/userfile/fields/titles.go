@@ -110,8 +110,9 @@ func keepGuessed(user *Object, l *Layout, field int) {
 	}
 }
 
-// joinName turns a name such as {"first": "Ada", "last": "Okoro"} into text.
-func joinName(user *Object, l *Layout, rules Rules) {
+// joinName turns a name such as {"first": "Ada", "last": "Okoro"} into text. It returns the object's members, and which
+// of them may complete a name that came from only one.
+func joinName(user *Object, l *Layout, rules Rules) ([]members.Member, nameParts) {
 	all := members.Of(user.Values[Name])
 	keys := members.Names(all)
 	for i, key := range keys {
@@ -132,6 +133,8 @@ func joinName(user *Object, l *Layout, rules Rules) {
 		user.Filled[Name] = !members.IsEmpty(user.Values[Name])
 	}
 	if len(columns) == 1 {
-		completeName(user, all, findParts(keys, columns[0]))
+		return all, findParts(keys, columns[0])
 	}
+
+	return all, noParts
 }
