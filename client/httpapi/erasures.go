@@ -39,9 +39,19 @@ func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePa
 	var readers errgroup.Group
 	readers.SetLimit(erasureReaders)
 	for i, s := range shards {
-		readers.Go(func() (err error) {
-			pages[i], err = readShardErasures(c, s, after[s])
-			return err
+		readers.Go(func() error {
+			query := erasuresQuery(s, after[s])
+			for {
+				got, err := send(c, request{method: http.MethodGet, path: api.ErasuresPath + "?" + query.Encode()})
+				if err != nil {
+					return err
+				}
+				next, err := joinErasures(&pages[i], got.body)
+				if err != nil || next == "" {
+					return err
+				}
+				query.Set("after", next)
+			}
 		})
 		if i > 0 {
 			continue
@@ -74,32 +84,28 @@ func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePa
 // isUnknownToGateway reports whether the gateway itself, and not a proxy before it, does not know a request's path.
 func isUnknownToGateway(err error) bool { return lacksRoute(err) && ProblemOf(err).Detail != "" }
 
-// readShardErasures joins the pages of one shard.
-func readShardErasures(c Client, s int, after shard.Position) (all api.ErasurePage, _ error) {
+// erasuresQuery returns the query for the first page of a shard's erasures that follow a position.
+func erasuresQuery(s int, after shard.Position) url.Values {
 	query := url.Values{"shard": {fmt.Sprint(s)}}
 	if after != (shard.Position{}) {
 		query.Set("after", fmt.Sprintf("%d.%d", after.Epoch, after.LSN))
 	}
 
-	for {
-		got, err := send(c, request{method: http.MethodGet, path: api.ErasuresPath + "?" + query.Encode()})
-		if err != nil {
-			return all, err
-		}
+	return query
+}
 
-		var page api.ErasurePage
-		if json.Unmarshal(got.body, &page) != nil || page.Shards <= 0 || page.Shards > shard.MaxShards {
-			return all, errNotGateway
-		}
-		if all.Shards > 0 && page.Incarnation != all.Incarnation {
-			return all, errors.New("the gateway has changed its cluster")
-		}
-		all.Incarnation, all.Shards = page.Incarnation, page.Shards
-		all.Erasures = append(all.Erasures, page.Erasures...)
-
-		if page.Next == "" {
-			return all, nil
-		}
-		query.Set("after", page.Next)
+// joinErasures adds the page in a response to the earlier ones of its shard. It returns where the next page starts, or
+// "" after the last.
+func joinErasures(all *api.ErasurePage, body []byte) (next string, _ error) {
+	var page api.ErasurePage
+	if json.Unmarshal(body, &page) != nil || page.Shards <= 0 || page.Shards > shard.MaxShards {
+		return "", errNotGateway
 	}
+	if all.Shards > 0 && page.Incarnation != all.Incarnation {
+		return "", errors.New("the gateway has changed its cluster")
+	}
+	all.Incarnation, all.Shards = page.Incarnation, page.Shards
+	all.Erasures = append(all.Erasures, page.Erasures...)
+
+	return page.Next, nil
 }
