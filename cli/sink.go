@@ -61,10 +61,17 @@ func (flags sinkFlags) Validate() error {
 		return err
 	}
 
-	flags.Kafka.Insecure = flags.Insecure
 	_, err := parseTopicRetention(flags.Retention)
 
-	return cmp.Or(err, proc.CheckListen("--metrics-listen", flags.MetricsListen), kafka.Check(flags.Kafka))
+	return cmp.Or(err, proc.CheckListen("--metrics-listen", flags.MetricsListen), kafka.Check(kafkaFlagsOf(flags)))
+}
+
+// kafkaFlagsOf returns the flags for connecting to Kafka, which include the command's --insecure.
+func kafkaFlagsOf(flags sinkFlags) kafka.Flags {
+	connection := flags.Kafka
+	connection.Insecure = flags.Insecure
+
+	return connection
 }
 
 // parseTopicRetention parses --kafka-retention. It returns 0 for no limit.
@@ -99,9 +106,8 @@ func (flags sinkFlags) Run(std command.Streams) error {
 	defer warner.Wait()
 	defer cancel()
 
-	flags.Kafka.Insecure = flags.Insecure
 	retention, _ := parseTopicRetention(flags.Retention) // Validate has checked it
-	err = sink.Run(ctx, sink.Config{Gateway: gateway, Since: flags.Since, OnGap: flags.OnGap, Kafka: flags.Kafka,
+	err = sink.Run(ctx, sink.Config{Gateway: gateway, Since: flags.Since, OnGap: flags.OnGap, Kafka: kafkaFlagsOf(flags),
 		Topic: flags.Topic, Partitions: cmp.Or(flags.Partitions, kafka.BrokerDefault), Retention: retention,
 		SaveEvery: time.Second, CheckEvery: 5 * time.Second, StopGrace: 5 * time.Second,
 		MetricsListen: flags.MetricsListen, Log: std.Log})

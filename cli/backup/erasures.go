@@ -62,8 +62,8 @@ func recordErasures(ctx context.Context, r *run, limit time.Duration) error {
 	return nil
 }
 
-// tolerate returns an error of recordErasures only if waiting cannot cure it. After any other the run goes on, since the
-// users matter more. It tries again before its next commit, and at its end.
+// tolerate returns an error of recordErasures only if waiting cannot cure it. After any other the run goes on, since
+// the users matter more. It tries again before its next commit, and at its end.
 func tolerate(r *run, err error) error {
 	if err == nil || errors.Is(err, httpapi.ErrPermanent) || errors.Is(err, ErrOtherCluster) {
 		return err

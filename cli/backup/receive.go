@@ -83,7 +83,8 @@ func read(ctx context.Context, r *run, done func() bool) (err error) {
 	}
 
 	if !r.erasuresFailed {
-		err = cmp.Or(err, tolerate(r, recordErasures(context.WithoutCancel(ctx), r, maxErasurePause)))
+		missed := recordErasures(context.WithoutCancel(ctx), r, maxErasurePause)
+		err = cmp.Or(err, tolerate(r, missed))
 	}
 	failure := commit(r, cutoff(r))
 

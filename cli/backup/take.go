@@ -106,7 +106,8 @@ func Take(ctx context.Context, gateway httpapi.Client, o Options, display progre
 	if err == nil {
 		awaitIndexes(ctx, &r)
 		missed := recordErasures(ctx, &r, o.Wait)
-		err = cmp.Or(fail(&r, commit(&r, cutoff(&r))), outcome(r, missed, false))
+		failure := commit(&r, cutoff(&r))
+		err = cmp.Or(fail(&r, failure), outcome(r, missed, false))
 	}
 	r.Manifest = r.writer.Manifest
 

@@ -162,8 +162,8 @@ func nextElement(r reading, text codec.Text, decoder *jsontext.Decoder, s *shape
 	switch {
 	case err != nil, !s.isWrapped:
 	case isValue:
-		path := strings.Join(slices.Collect(decoder.StackPointer().Tokens()), ".")
-		readPaging(&s.paging, path, s.list, token)
+		path := slices.Collect(decoder.StackPointer().Tokens())
+		readPaging(&s.paging, strings.Join(path, "."), s.list, token)
 	case decoder.StackDepth() == 0:
 		endPage(&s.paging)
 	}

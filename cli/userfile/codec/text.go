@@ -83,7 +83,8 @@ func OpenText(in io.Reader, encodingName string) (Text, error) {
 		return Text{}, err
 	}
 	isUTF16 := len(sample) > 0 && sample[0] >= 0xfe // such a byte can only start its byte order mark
-	sample, in = peek(transform.NewReader(in, unicode.BOMOverride(named.NewDecoder())))
+	decoder := unicode.BOMOverride(named.NewDecoder())
+	sample, in = peek(transform.NewReader(in, decoder))
 
 	text := Text{Sample: sample, CREndings: hasCREndings(sample), isConverted: isUTF16 || named != encoding.Nop,
 		gap: new(int)}
