@@ -20,7 +20,7 @@ var cliRows = map[string]row{
 	"cli/moment": {tool: true},
 
 	"cli/backup": {tool: true, imports: []string{"wire", "shard", "shard/index", "gateway/api", "client/httpapi", "cli/progress",
-		"cli/backup/...", "internal/scratch", "internal/shell"}},
+		"shard/attributes", "cli/backup/...", "internal/scratch", "internal/shell"}},
 	"cli/backup/manifest":  {tool: true, imports: []string{"shard"}},
 	"cli/backup/directory": {tool: true, imports: []string{"gateway/api", "cli/backup/manifest"}},
 	"cli/uniques": {tool: true, imports: []string{"shard", "shard/attributes", "shard/unique", "gateway/api",
@@ -39,7 +39,7 @@ var cliRows = map[string]row{
 	"cli/internal/importer": {tool: true, imports: with(cliWriter, "internal/host", "shard/attributes", "cli/userfile/...",
 		"cli/internal/lookup")},
 	"cli/internal/restore": {tool: true, imports: with(cliWriter, "internal/textfile", "cli/backup/...", "cli/moment",
-		"cli/internal/constraint")},
+		"cli/internal/constraint", "cli/userfile/systems")},
 	"cli/internal/filtercheck": {tool: true, imports: []string{"shard", "shard/attributes", "shard/search", "gateway/api"}},
 
 	"client": {perPackage: "the Go client", imports: []string{"client/httpapi", "gateway/api", "gateway/router",
@@ -53,7 +53,7 @@ var cliRows = map[string]row{
 		"shard/attributes", "aggregator", "internal/kafka", "cli/sink", "internal/cli/dev",
 		"internal/...", "cli/internal/...")},
 	"internal/cli/dev": {tool: true, imports: []string{"shard", "internal/host", "internal/proc", "wire/textapi", "gateway/api", "client/httpapi",
-		"shard/index", "internal/shell"}},
+		"shard/index", "shard/readiness", "internal/shell"}},
 	"cli/tandem": {tool: true, imports: []string{"cli"}},
 	"cli/sink":   {tool: true, imports: []string{"internal/proc", "gateway/api", "client/httpapi", "internal/kafka", "cli/progress"}},
 }
