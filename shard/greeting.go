@@ -113,6 +113,7 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 	// The two must have a protocol version in common, and belong to the same cluster as it is now. Incarnations are
 	// compared only if both sides know theirs.
 	bothFounded := mine.Incarnation != [16]byte{} && theirs.Incarnation != [16]byte{}
+	outdated := mine.Role == RoleNode && Predates(&mine, &theirs)
 	switch {
 	case mine.Most < theirs.Least || theirs.Most < mine.Least:
 		return OtherVersion, fmt.Sprintf("%s supports protocol versions %d to %d (%s), but the other side supports %d to %d",
@@ -131,10 +132,10 @@ func Fits(mine, theirs Greeting, expected string) (in Misfit, text string) {
 		return OtherStore, fmt.Sprintf(leftOut, theirs.Name)
 
 	// A peer that was rejected with OtherStore would conclude that its own store is out.
-	case mine.LeftOut, IsLeftOutBy(&mine, &theirs, expected):
+	case mine.LeftOut, outdated && expected != "":
 		return OtherName, fmt.Sprintf(leftOut, mine.Name)
 
-	case mine.Role == RoleNode && Predates(&mine, &theirs):
+	case outdated:
 		return OtherName, fmt.Sprintf("%s comes from a recovery that %s had no part in; if it is a copy, stop it, and "+
 			"give it a --nodes without the original's addresses", theirs.Name, mine.Name)
 

@@ -70,8 +70,8 @@ func TagSuffix(incarnation [16]byte) string {
 //
 // A choice is final: nodes that start without their data found a new cluster, which would deny that the users exist.
 // The first choice is the incarnation that a majority of all nodes reports or, once waited is true, the one with
-// strictly the most votes. A node of another cluster at one of the configured addresses is thus outvoted, as long as two
-// nodes of the right cluster respond.
+// strictly the most votes. A node of another cluster at one of the configured addresses is thus outvoted, as long as
+// two nodes of the right cluster respond.
 func ChooseCluster(reported [][16]byte, chosen [16]byte, waited bool) [16]byte {
 	var none [16]byte
 	if chosen != none {

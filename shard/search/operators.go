@@ -11,8 +11,8 @@ import (
 // Op is the operator of a term, as it is sent to a node.
 type Op = uint8
 
-// The operators. A missing value satisfies none. An array, also on the path to a value, satisfies one if an element does,
-// except that it satisfies NotEqual if it fails Equal. The first three are bits, so Less|Equal is one too.
+// The operators. A missing value satisfies none. An array, also on the path to a value, satisfies one if an element
+// does, except that it satisfies NotEqual if it fails Equal. The first three are bits, so Less|Equal is one too.
 const (
 	Less         Op = 1
 	Equal        Op = 2

@@ -9,7 +9,7 @@ import (
 // AuthEntry returns the Raft log entry that begins or ends the requirement of tokens. Like a PrivateEntry, it applies
 // only at the old revision, and always raises it.
 func AuthEntry(old shard.Auth, required bool) []byte {
-	return EncodeEntry(EntryAuth, old.Revision, numberOf(required))
+	return packNumbers(entryNumbers(EntryAuth, old.Revision, numberOf(required)))
 }
 
 // applyAuth applies an AuthEntry.

@@ -43,8 +43,11 @@ const (
 )
 
 // stateNumbers encodes a state.
-func stateNumbers(state State) []uint64 {
-	numbers := sectionNumbers(&state)
+func stateNumbers(state State) (numbers []uint64) {
+	for _, w := range state.Whereabouts {
+		numbers = appendWhereabouts(append(numbers, whereaboutsFormat), w)
+	}
+	numbers = append(numbers, sectionNumbers(&state)...)
 	if state.Constraints.Revision > 0 {
 		constraints := constraintNumbers(&state.Constraints)
 		numbers = append(numbers, constrainedFormat, uint64(len(constraints)))
@@ -95,12 +98,8 @@ func stateNumbers(state State) []uint64 {
 	return append(numbers, trailer...)
 }
 
-// sectionNumbers encodes the sections that precede the constraints.
+// sectionNumbers encodes the sections between the whereabouts and the constraints.
 func sectionNumbers(state *State) (numbers []uint64) {
-	for _, w := range state.Whereabouts {
-		numbers = appendWhereabouts(append(numbers, whereaboutsFormat), w)
-	}
-
 	if state.Auth.Revision > 0 {
 		numbers = append(numbers, authFormat, state.Auth.Revision, numberOf(state.Auth.Required))
 	}
@@ -148,7 +147,12 @@ func readState(data []byte, l shard.Layout) (State, error) {
 		return State{}, fmt.Errorf("%w: %d trailing bytes after the state", ErrState, len(trailing))
 	}
 
+	var whereabouts []Whereabouts
+	for accept(r, whereaboutsFormat) {
+		whereabouts = append(whereabouts, readWhereabouts(r))
+	}
 	state := readSections(r, l.Shards)
+	state.Whereabouts = whereabouts
 	if accept(r, constrainedFormat) {
 		state.Constraints, err = readConstraints(r)
 		if err != nil {
@@ -199,10 +203,6 @@ func readState(data []byte, l shard.Layout) (State, error) {
 
 // readSections is the inverse of sectionNumbers. If a section is malformed, it leaves no numbers in r.
 func readSections(r *reader, shards int) (state State) {
-	for accept(r, whereaboutsFormat) {
-		state.Whereabouts = append(state.Whereabouts, readWhereabouts(r))
-	}
-
 	if accept(r, authFormat) {
 		state.Auth = shard.Auth{Revision: next(r), Required: next(r) == 1}
 	}

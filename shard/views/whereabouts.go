@@ -56,7 +56,8 @@ func appendWhereabouts(numbers []uint64, w Whereabouts) []uint64 {
 
 func readWhereabouts(r *reader) (w Whereabouts) {
 	w.Store = next(r)
-	w.Name, w.Address, _ = strings.Cut(textOf(take(r, next(r))), " ")
+	text := textOf(take(r, next(r)))
+	w.Name, w.Address, _ = strings.Cut(text, " ")
 
 	return w
 }
