@@ -20,7 +20,7 @@ var erasers = map[string]struct {
 }{
 	"node/store.PruneAsideCopies": {1, "it asks shard.FateOf"},
 	"node/store.RemoveAsideCopy":  {1, "its callers are listed"},
-	"node/store.removeOwn":        {2, "likewise"},
+	"node/store.removeOwn":        {1, "likewise"},
 	"node/store.DeleteAside":      {1, "the store has said that it was removed, and has no writes"},
 	"node/store.dropFamily":       {1, "a replica's effect or an operator's command has asked for it"},
 	"node/store.RecreateRaft":     {1, "Raft's state has no users"},

@@ -36,7 +36,7 @@ var nodeRows = map[string]row{
 	"node/server":     {imports: with(nodeBase, "node/admin", "node/bus", "node/reserve", "node/walk")},
 	"node/startup":    {imports: with(nodeBase, "node/bus", "node/config", "node/disk", "node/links")},
 
-	"node/offline":  {tool: true, imports: with(nodeBase, "node/migrate", "node/recovery")},
+	"node/offline":  {tool: true, imports: with(nodeBase, "node/migrate", "node/recovery", "internal/shell")},
 	"node/nodetest": {tool: true, imports: with(nodeBase, "node/bus", "node/config")},
 	"node/certtool": {tool: true, imports: with(programBase, "shard", "node/internal/machines", "internal/shell")},
 

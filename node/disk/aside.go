@@ -1,7 +1,6 @@
 package disk
 
 import (
-	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -14,7 +13,7 @@ import (
 	"tandem/shard/space"
 )
 
-// asideWiring is what pruneAside uses. Both the pruning loop and a change of a column family call that.
+// asideWiring is what the pruning of dropped copies uses. Both the pruning loop and a change of a column family prune.
 type asideWiring struct {
 	Ages         bus.Latest[shard.Ages]
 	Answers      bus.Latest[map[string]replica.LeaderAnswer]
@@ -33,10 +32,10 @@ func wireAside(w *bus.Wiring) asideWiring {
 	}
 }
 
-// pruneAside removes the dropped copies whose time has ended or whose room is needed, if the cluster can do without
-// them, and publishes the others.
-func pruneAside(node *bus.Node, db store.DB, wiring asideWiring) {
-	pruning := store.AsidePruning{
+// asidePruning returns what now decides the fate of the dropped copies.
+func asidePruning(node *bus.Node, db store.DB, wiring asideWiring) store.AsidePruning {
+	return store.AsidePruning{
+		Dir:       node.Config.Data,
 		Answers:   *wiring.Answers.Load(),
 		Clock:     host.Clock,
 		Ages:      *wiring.Ages.Load(),
@@ -44,25 +43,26 @@ func pruneAside(node *bus.Node, db store.DB, wiring asideWiring) {
 		Purged:    *wiring.Purged.Load(),
 		Shortfall: space.MaxSegmentBytes - space.Room(store.DiskSpace(db)),
 	}
+}
 
-	copies, listErr := store.AsideCopies(node.Config.Data)
-	kept, removed, err := store.PruneAsideCopies(copies, pruning)
-	known := *wiring.Aside.Swap(&kept)
+// publishAside publishes the dropped copies that a pruning has kept, and logs what else it did.
+func publishAside(node *bus.Node, wiring asideWiring, pruned store.PrunedCopies) {
+	known := *wiring.Aside.Swap(&pruned.Kept)
 	stores, _ := store.AsideStores(node.Config.Data) // they only lead to a hint
 	wiring.FormerStores.Store(&stores)
 
-	for _, c := range kept {
+	for _, c := range pruned.Kept {
 		isKnown := slices.ContainsFunc(known, func(k store.AsideCopy) bool { return k.Path == c.Path })
 		if c.Kind == replica.Proof && !isKnown {
 			node.Log.Error(`the cluster has lost acknowledged writes; a copy with them is kept for "tandem-node export"`,
 				"shard", c.Shard, "path", c.Path)
 		}
 	}
-	if len(removed) > 0 {
-		node.Log.Info("removed copies that were set aside", "paths", removed, "shortOfRoom", pruning.Shortfall > 0)
+	if len(pruned.Removed) > 0 {
+		node.Log.Info("removed copies that were set aside", "paths", pruned.Removed, "shortOfRoom", pruned.ShortOfRoom)
 	}
-	if err := errors.Join(listErr, err); err != nil {
-		node.Log.Warn("removing copies that were set aside failed", "error", err)
+	if pruned.Err != nil {
+		node.Log.Warn("removing copies that were set aside failed", "error", pruned.Err)
 	}
 }
 
@@ -74,7 +74,7 @@ func logAside(node *bus.Node, part *store.Part, path string, err error) {
 	switch {
 	case err != nil:
 		log.Warn("a copy of a shard is dropped, and cannot be set aside", "error", err)
-	case part.AsideKind == replica.Proof: // pruneAside reports it
+	case part.AsideKind == replica.Proof: // publishAside reports it
 	case part.AsideKind == replica.Leftover:
 		log.Info("a leftover copy of a shard is set aside", "path", path, "for", keepFor)
 	default:

@@ -330,7 +330,8 @@ func TestOnlyACopyThatWouldYieldCountsAsRoom(t *testing.T) {
 	for better, counts := range []bool{false, true, true} {
 		answer := replica.LeaderAnswer{Verdict: replica.Verdict{Better: better}, Until: math.MaxInt64}
 		w.Answers.Store(&map[string]replica.LeaderAnswer{path: answer})
-		pruneAside(&w.Node, w.DB, wireAside(w))
+		pruned := store.PruneAsideCopies(asidePruning(&w.Node, w.DB, wireAside(w)))
+		publishAside(&w.Node, wireAside(w), pruned)
 
 		if got := bus.RoomOf(w.Reclaimable, 1<<30, 1<<31) > space.Room(1<<30, 1<<31); got != counts {
 			t.Errorf("with %d better copies: got %t, want %t", better, got, counts)

@@ -34,9 +34,9 @@ func droppedCopy(t *testing.T, kind replica.AsideKind) string {
 
 // answer lets the node look at a dropped copy, about which a leader has answered.
 func answer(dir string, better int, life time.Duration) {
-	copies, _ := store.AsideCopies(filepath.Dir(dir))
 	answers := map[string]replica.LeaderAnswer{dir: {Verdict: replica.Verdict{Better: better}, Until: int64(life)}}
-	_, _, _ = store.PruneAsideCopies(copies, store.AsidePruning{Answers: answers, Clock: func() int64 { return 0 }, KeepFor: 1})
+	clock := func() int64 { return 0 }
+	store.PruneAsideCopies(store.AsidePruning{Dir: filepath.Dir(dir), Answers: answers, Clock: clock, KeepFor: 1})
 }
 
 func TestForgetRefusesACopyThatIsNeededAndNotExported(t *testing.T) {

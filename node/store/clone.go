@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 
 	"golang.org/x/sys/unix"
 )
@@ -27,27 +27,45 @@ func closeAll(files unlinkable) {
 
 // cloneFiles gives another directory the files of a database or an extract, as hard links or else as copies.
 func cloneFiles(from, to string) error {
+	files, err := listFiles(from, clonedFile)
+	if err != nil {
+		return err
+	}
+	var own []string
+	for _, name := range files {
+		if !IsForeignLog(from, name) {
+			own = append(own, name)
+		}
+	}
+
 	refused := unlinkable{}
 	defer closeAll(refused)
 
-	if err := linkFiles(from, to, "", refused); err != nil {
+	if err := linkFiles(from, to, own, refused); err != nil {
 		return err
 	}
 
 	return copyFiles(refused, to, nil)
 }
 
-// linkFiles hard-links the regular files of a database or an extract whose names end in suffix into another directory,
-// except those that are there already. It adds those that it cannot link to refused.
-func linkFiles(from, to, suffix string, refused unlinkable) error {
-	entries, err := os.ReadDir(from)
-
-	errs := []error{err}
+// listFiles returns the names of the regular files in dir that match a pattern.
+func listFiles(dir string, pattern *regexp.Regexp) (names []string, err error) {
+	entries, err := os.ReadDir(dir)
 	for _, entry := range entries {
-		name := entry.Name()
-		isOwn := (databaseFile.MatchString(name) && !IsForeignLog(from, name)) || name == extractNote
-		wanted := isOwn && entry.Type().IsRegular() && strings.HasSuffix(name, suffix)
-		if !wanted || refused[name] != nil {
+		if entry.Type().IsRegular() && pattern.MatchString(entry.Name()) {
+			names = append(names, entry.Name())
+		}
+	}
+
+	return names, err
+}
+
+// linkFiles hard-links the named files into another directory, except those that are there already. It adds those that
+// it cannot link to refused.
+func linkFiles(from, to string, names []string, refused unlinkable) error {
+	var errs []error
+	for _, name := range names {
+		if refused[name] != nil {
 			continue
 		}
 
@@ -116,7 +134,7 @@ const linkedCopyPrefix = "look-"
 // LinkedCopy creates a copy of a data directory's database in a new subdirectory, with cloneFiles, and returns its
 // path. Opening and writing to the copy does not change the original. The path may be set even if there is an error.
 func LinkedCopy(dir string) (string, error) {
-	if _, err := CheckFormat(dir); err != nil {
+	if _, err := checkFormat(dir, NewOptions()); err != nil {
 		return "", err
 	}
 

@@ -78,7 +78,7 @@ func TestCopyOutlivesACompaction(t *testing.T) {
 
 	refused := unlinkable{}
 	defer closeAll(refused)
-	mustDo(t, errors.Join(linkFiles(from, to, "", refused), os.RemoveAll(from), copyFiles(refused, to, nil)))
+	mustDo(t, errors.Join(linkFiles(from, to, []string{name}, refused), os.RemoveAll(from), copyFiles(refused, to, nil)))
 
 	if copied, err := os.ReadFile(filepath.Join(to, name)); len(copied) != size {
 		t.Errorf("got %d bytes and the error %v, want %d", len(copied), err, size)

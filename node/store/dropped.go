@@ -104,8 +104,9 @@ type AsideCopy struct {
 func AsideCopies(dir string) ([]AsideCopy, error) {
 	var leftovers, others []AsideCopy
 
-	names, err := ListDir(dir) // sorted, which orders the copies by time
-	for _, name := range names {
+	entries, err := os.ReadDir(dir) // sorted, which orders the copies by time
+	for _, entry := range entries {
+		name := entry.Name()
 		parts := droppedName.FindStringSubmatch(name)
 		if parts == nil {
 			continue
@@ -155,7 +156,8 @@ func OpenAsideCopy(dir, scratch string) (s Stopped, err error) {
 		err = cloneFiles(dir, s.Path)
 	}
 	if err == nil {
-		onlyOptions := newDB(Options{}, nil, nil, nil, nil) // there is no open store whose options the copy could use
+		// There is no open store whose options the copy could use.
+		onlyOptions := newDB(Options{}, nil, uncachedOptions(NewOptions()), nil, nil, nil)
 		s.DB, err = SalvageExtract(onlyOptions, s.Path)
 	}
 	if err == nil {

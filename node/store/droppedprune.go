@@ -20,6 +20,7 @@ import (
 
 // AsidePruning is what decides the fate of the dropped copies.
 type AsidePruning struct {
+	Dir     string                          // the data directory
 	Answers map[string]replica.LeaderAnswer // by path
 	Clock   func() int64                    // the clock on which they expire
 
@@ -30,11 +31,22 @@ type AsidePruning struct {
 	Shortfall int64    // how many bytes must be freed
 }
 
+// PrunedCopies is the result of PruneAsideCopies.
+type PrunedCopies struct {
+	Kept        []AsideCopy
+	Removed     []string // paths
+	ShortOfRoom bool     // there was a shortfall to begin with
+	Err         error    // the failures, none of which ends the pruning
+}
+
 // PruneAsideCopies removes the dropped copies whose time has ended, and others until the shortfall is freed, as far as
-// shard.FateOf allows. It returns the copies that remain, and the others' paths.
+// shard.FateOf allows.
 //
 // A copy that turns out to have lost writes is renamed, so that it keeps that kind without any further answer.
-func PruneAsideCopies(copies []AsideCopy, p AsidePruning) (kept []AsideCopy, removed []string, err error) {
+func PruneAsideCopies(p AsidePruning) PrunedCopies {
+	copies, err := AsideCopies(p.Dir)
+	pruned := PrunedCopies{ShortOfRoom: p.Shortfall > 0}
+
 	for _, c := range copies {
 		dir, name := filepath.Split(c.Path)
 		if !slices.Contains(p.Purged, c.Path) {
@@ -60,11 +72,15 @@ func PruneAsideCopies(copies []AsideCopy, p AsidePruning) (kept []AsideCopy, rem
 		stake.NoRoom = p.Shortfall > 0
 		switch {
 		case shard.FateOf(stake) == shard.Erase:
-			if _, removeErr := RemoveAsideCopy(c); removeErr != nil {
+			isGone, removeErr := removeOwn(c.Path)
+			if removeErr == nil && !isGone {
+				_, removeErr = keepOtherFiles(c)
+			}
+			if removeErr != nil {
 				err = errors.Join(err, removeErr) // go on, because the next copy may free the space instead
 				continue
 			}
-			removed = append(removed, c.Path)
+			pruned.Removed = append(pruned.Removed, c.Path)
 			p.Shortfall -= c.Bytes
 			continue
 
@@ -79,10 +95,11 @@ func PruneAsideCopies(copies []AsideCopy, p AsidePruning) (kept []AsideCopy, rem
 			}
 			err = errors.Join(err, renameErr)
 		}
-		kept = append(kept, c)
+		pruned.Kept = append(pruned.Kept, c)
 	}
+	pruned.Err = err
 
-	return kept, removed, err
+	return pruned
 }
 
 // FindAsideCopy returns the dropped copy at a path. Only the name counts, because the copy may be damaged.
@@ -106,13 +123,18 @@ func FindAsideCopy(path string) (AsideCopy, error) {
 // RemoveAsideCopy deletes a dropped copy, whatever it is worth. If somebody has put other files there, such as its
 // export, the directory keeps them under another name, which is returned.
 func RemoveAsideCopy(c AsideCopy) (rest string, err error) {
-	dir, name := filepath.Split(c.Path)
-
 	isGone, err := removeOwn(c.Path)
-	if err == nil && !isGone {
-		rest = filepath.Join(dir, "files-from-"+name)
-		err = os.Rename(c.Path, rest)
+	if err != nil || isGone {
+		return "", err
 	}
 
-	return rest, err
+	return keepOtherFiles(c)
+}
+
+// keepOtherFiles renames the directory of a deleted copy, so that it no longer counts as one, and returns the new path.
+func keepOtherFiles(c AsideCopy) (string, error) {
+	dir, name := filepath.Split(c.Path)
+	rest := filepath.Join(dir, "files-from-"+name)
+
+	return rest, os.Rename(c.Path, rest)
 }

@@ -21,10 +21,11 @@ func pruneWith(t *testing.T, dir string, answer replica.LeaderAnswer, p AsidePru
 	for _, c := range copies {
 		p.Answers[c.Path] = answer
 	}
-	kept, removed, err = PruneAsideCopies(copies, p)
-	mustDo(t, err)
+	p.Dir = dir
+	pruned := PruneAsideCopies(p)
+	mustDo(t, pruned.Err)
 
-	return kept, removed
+	return pruned.Kept, pruned.Removed
 }
 
 func answerOf(better int, lostWrites bool, until int64) replica.LeaderAnswer {

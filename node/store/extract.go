@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/linxGnu/grocksdb"
@@ -43,12 +42,14 @@ func Extract(db DB, s int, progress chan<- struct{}) (dir string, err error) {
 	defer closeAll(refused)
 
 	// Link all table files, before and after reading the manifest, because a compaction may replace some meanwhile.
-	linkErr := linkFiles(db.dir, dir, tableSuffix, refused)
+	before, listErr := listFiles(db.dir, tableFile)
+	linkErr := errors.Join(listErr, linkFiles(db.dir, dir, before, refused))
 	manifestName, manifest, err := readManifest(db.dir)
 	if err != nil {
 		return dir, err
 	}
-	linkErr = errors.Join(linkErr, linkFiles(db.dir, dir, tableSuffix, refused))
+	after, listErr := listFiles(db.dir, tableFile)
+	linkErr = errors.Join(linkErr, listErr, linkFiles(db.dir, dir, after, refused))
 
 	if err := writeExtractFiles(dir, f.name, manifestName, manifest); err != nil {
 		return dir, err
@@ -73,7 +74,7 @@ func Extract(db DB, s int, progress chan<- struct{}) (dir string, err error) {
 	}
 
 	// A file that cannot be read, such as one that a command has written as root, matters only if this shard needs it.
-	names, err := ListDir(dir)
+	names, err := listFiles(dir, tableFile)
 	isMissing := func(table grocksdb.LiveFileMetadata) bool {
 		return table.ColumnFamilyName == f.name && !slices.Contains(names, filepath.Base(table.Name))
 	}
@@ -83,7 +84,7 @@ func Extract(db DB, s int, progress chan<- struct{}) (dir string, err error) {
 
 	// Unlink the other shards' files, which would keep their space and their deleted users.
 	for _, name := range names {
-		if strings.HasSuffix(name, tableSuffix) && !belongs[name] {
+		if !belongs[name] {
 			err = errors.Join(err, os.Remove(filepath.Join(dir, name)))
 		}
 	}

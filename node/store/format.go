@@ -53,8 +53,13 @@ const MigratableFormat = 2
 //
 // It returns 0 and no error if the directory has no database yet, or is so corrupt that its format cannot be read. The
 // caller must handle both cases.
-func CheckFormat(dir string) (format int, err error) {
-	identity, foreign, err := peekIdentity(dir)
+func CheckFormat(dir string) (format int, err error) { return checkFormat(dir, NewOptions()) }
+
+// checkFormat is CheckFormat with a result of NewOptions, which it destroys.
+func checkFormat(dir string, options *grocksdb.Options) (format int, err error) {
+	defer options.Destroy()
+
+	identity, foreign, err := peekIdentity(dir, options)
 	switch {
 	case IsCorruption(err):
 		return 0, nil
@@ -99,9 +104,7 @@ func formatError(dir string, format int) error {
 // peekIdentity opens the database in dir read-only and returns its identity, or nil if it has none. foreign is true if
 // the database belongs to another program: it has data, but no identity and none of a node's column families. A node
 // writes its identity before any other data.
-func peekIdentity(dir string) (identity []byte, foreign bool, err error) {
-	options := NewOptions()
-	defer options.Destroy()
+func peekIdentity(dir string, options *grocksdb.Options) (identity []byte, foreign bool, err error) {
 	options.SetParanoidChecks(false) // a missing table file must not hide the format
 	options.SetSkipStatsUpdateOnDBOpen(true)
 

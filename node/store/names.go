@@ -36,6 +36,12 @@ var (
 	rocksFile = regexp.MustCompile(databaseFile.String() + `|^(LOCK|LOG|LOG\.old\.\d{16}|(OPTIONS-)?` + fileNumber +
 		`\.dbtmp)$`)
 
+	// clonedFile matches the files that a clone of a database or of an extract needs.
+	clonedFile = regexp.MustCompile(databaseFile.String() + `|^` + extractNote + `$`)
+
+	// temporaryCopy matches the directories that os.MkdirTemp makes for copies of a store or of a shard.
+	temporaryCopy = regexp.MustCompile(`^(` + extractPrefix + `|` + linkedCopyPrefix + `|` + SalvagePrefix + `)\d+$`)
+
 	// leftoverFile matches the files in which "node accept-loss" saves the readable users of a shard.
 	leftoverFile = regexp.MustCompile(`^left-of-\d+\.json(\.new|\.[\dT.]+Z)?$`)
 
@@ -98,16 +104,20 @@ func isStoreFile(name string) bool {
 
 // movesWithStore reports whether an entry of dir is part of its store, or was made from it by an interrupted command.
 func movesWithStore(dir, name string) bool {
-	if name == "archive" { // MigratableFormat keeps old WAL files there, but people use the name too
-		archived, _ := ListDir(filepath.Join(dir, name))
-		return slices.ContainsFunc(archived, IsLog)
+	if name != "archive" {
+		return isStoreFile(name) || temporaryCopy.MatchString(name) || leftoverFile.MatchString(name)
 	}
 
-	return isStoreFile(name) || isTemporaryCopy(name) || leftoverFile.MatchString(name)
-}
+	// MigratableFormat keeps old WAL files there, but people use the name too.
+	archive := filepath.Join(dir, name)
+	entries, _ := os.ReadDir(archive)
+	for _, entry := range entries {
+		if IsLog(entry.Name()) && !IsForeignLog(archive, entry.Name()) {
+			return true
+		}
+	}
 
-func isTemporaryCopy(name string) bool {
-	return isTemporary(name, extractPrefix) || isTemporary(name, linkedCopyPrefix) || isTemporary(name, SalvagePrefix)
+	return false
 }
 
 // isTemporary reports whether os.MkdirTemp could have made a name from prefix.
@@ -123,28 +133,47 @@ func removeOwn(dir string) (isGone bool, err error) {
 		return err != nil, ignoreMissing(err)
 	}
 
-	names, err := ListDir(dir)
-	for _, name := range names {
-		var removeErr error
-		switch path := filepath.Join(dir, name); {
-		case name == wal.DirName:
-			removeErr = wal.Remove(dir)
-		case isTemporaryCopy(name):
-			_, removeErr = removeOwn(path)
-		case isTemporary(name, checkPrefix):
-			removeErr = os.RemoveAll(path)
-		case isStoreFile(name), name == extractNote, exportNote.MatchString(name):
-			removeErr = os.Remove(path)
+	// Empty the directory, and the temporary copies that turn up in it.
+	dirs := []string{dir}
+	for i := 0; i < len(dirs); i++ {
+		parent := dirs[i]
+		entries, listErr := os.ReadDir(parent) // sorted, so CURRENT is still there when IsForeignLog needs it
+		err = errors.Join(err, ignoreMissing(listErr))
+
+		for _, entry := range entries {
+			name := entry.Name()
+			path := filepath.Join(parent, name)
+
+			var removeErr error
+			switch {
+			case IsForeignLog(parent, name): // it stays, although isStoreFile would accept its name
+			case name == wal.DirName:
+				var unexpected []string
+				_, unexpected, removeErr = wal.ListSegments(parent)
+				if removeErr == nil {
+					removeErr = wal.Remove(parent, unexpected)
+				}
+			case temporaryCopy.MatchString(name) && entry.IsDir():
+				dirs = append(dirs, path)
+			case isTemporary(name, checkPrefix):
+				removeErr = os.RemoveAll(path)
+			case isStoreFile(name), name == extractNote, exportNote.MatchString(name):
+				removeErr = os.Remove(path)
+			}
+			err = errors.Join(err, ignoreMissing(removeErr))
 		}
-		err = errors.Join(err, ignoreMissing(removeErr))
 	}
 
-	dirErr := ignoreMissing(os.Remove(dir))
-	if errors.Is(dirErr, unix.ENOTEMPTY) {
-		return false, err
+	// Remove the directories that are empty now. The innermost go first, and dir last.
+	for _, path := range slices.Backward(dirs) {
+		dirErr := ignoreMissing(os.Remove(path))
+		isGone = dirErr == nil
+		if !errors.Is(dirErr, unix.ENOTEMPTY) {
+			err = errors.Join(err, dirErr)
+		}
 	}
 
-	return dirErr == nil, errors.Join(err, dirErr)
+	return isGone, err
 }
 
 func ignoreMissing(err error) error {

@@ -282,14 +282,14 @@ func TestUnreadableShardsFindsEveryFile(t *testing.T) {
 func TestOtherIteratorsReportAnUnreadableFile(t *testing.T) {
 	t.Parallel()
 	c := Options{Data: t.TempDir(), Shards: 1, CacheMB: 1}
-	o := databaseOptions(c, grocksdb.NewLRUCache(1<<20))
+	o := databaseOptions(NewOptions(), c, grocksdb.NewLRUCache(1<<20))
 	o.SetCreateIfMissingColumnFamilies(true)
 	names := []string{"default", raftFamily}
 	rocks, families, err := grocksdb.OpenDbColumnFamilies(o, c.Data, names, []*grocksdb.Options{o, o})
 	if err != nil {
 		t.Fatal(err)
 	}
-	db := newDB(c, o, rocks, names[1:], families[1:]) // skip the default family, whose handle newDB would destroy
+	db := newDB(c, o, nil, rocks, names[1:], families[1:]) // skip the default family, whose handle newDB would destroy
 
 	rng := rand.New(rand.NewPCG(3, 4))
 	for at, family := range families {

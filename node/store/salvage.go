@@ -29,7 +29,7 @@ func Salvage(from, to string) error {
 		return err
 	}
 
-	options := databaseOptions(Options{}, grocksdb.NewLRUCache(8<<20))
+	options := databaseOptions(NewOptions(), Options{}, grocksdb.NewLRUCache(8<<20))
 	options.SetParanoidChecks(false)
 	names, err := grocksdb.ListColumnFamilies(options, to)
 	if err != nil {

@@ -111,18 +111,18 @@ func UsageOf(dir string) Usage {
 	return u
 }
 
-// Remove deletes the WAL of a data directory. Unexpected entries stay, and the WAL's directory with them.
-func Remove(dir string) error {
+// Remove deletes the WAL of a data directory. The unexpected entries, which ListSegments has just returned, stay, and
+// the WAL's directory with them.
+func Remove(dir string, unexpected []string) error {
 	logDir := filepath.Join(dir, DirName)
-	_, unexpected, listErr := ListSegments(dir)
 	entries, err := os.ReadDir(logDir)
-	if listErr != nil || err != nil {
-		return errors.Join(listErr, err)
+	if err != nil {
+		return err
 	}
 
 	for _, entry := range entries {
-		if !slices.Contains(unexpected, entry.Name()) {
-			err = errors.Join(err, os.Remove(filepath.Join(logDir, entry.Name())))
+		if name := entry.Name(); !slices.Contains(unexpected, name) {
+			err = errors.Join(err, os.Remove(filepath.Join(logDir, name)))
 		}
 	}
 	if err != nil || len(unexpected) > 0 {
