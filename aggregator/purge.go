@@ -119,11 +119,8 @@ func noteErasure(p purges, r snapshot.Result) purges {
 }
 
 // purgeHandler returns the handler of PUT /purge/{id}, which a gateway repeats as it does for a node.
-func purgeHandler(l loop, hosts []string) http.HandlerFunc {
+func purgeHandler(l loop) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if rejectsHost(l, hosts, w, r) {
-			return
-		}
 		id := r.PathValue("id")
 		if err := space.CheckPurgeID(id); err != nil {
 			writeProblem(w, api.CodeInvalidParameter, err.Error())

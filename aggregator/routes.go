@@ -30,8 +30,8 @@ func monitoringRoutes(l loop) *http.ServeMux {
 // allRoutes adds the users and purges. hosts are from api.AllowedHosts.
 func allRoutes(l loop, hosts []string) *http.ServeMux {
 	mux := monitoringRoutes(l)
-	mux.HandleFunc("GET /api/user/{id}", userHandler(l, hosts))
-	mux.HandleFunc("PUT /purge/{id}", purgeHandler(l, hosts))
+	mux.HandleFunc("GET /api/user/{id}", refuseForeignHosts(l, hosts, userHandler(l)))
+	mux.HandleFunc("PUT /purge/{id}", refuseForeignHosts(l, hosts, purgeHandler(l)))
 	mux.HandleFunc("GET /api/user", rejectList)
 	mux.HandleFunc("GET /api/user/{$}", rejectList)
 
@@ -76,24 +76,21 @@ func ask(l loop, w http.ResponseWriter, r *http.Request, q query) answer {
 	}
 }
 
-// rejectsHost responds to a request that may come from a web page, and reports whether it has.
-func rejectsHost(l loop, hosts []string, w http.ResponseWriter, r *http.Request) bool {
-	foreign := api.ForeignHost(r, hosts)
-	if foreign == "" || l.certs.On() {
-		return false
-	}
-	writeProblem(w, api.CodeForeignHost, api.ForeignHostDetail(foreign))
-
-	return true
-}
-
-// userHandler returns the handler of GET /api/user/{id}.
-func userHandler(l loop, hosts []string) http.HandlerFunc {
+// refuseForeignHosts is middleware that refuses a request that may come from a web page.
+func refuseForeignHosts(l loop, hosts []string, next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if rejectsHost(l, hosts, w, r) {
+		if foreign := api.ForeignHost(r, hosts); foreign != "" && !l.certs.On() {
+			writeProblem(w, api.CodeForeignHost, api.ForeignHostDetail(foreign))
 			return
 		}
 
+		next(w, r)
+	}
+}
+
+// userHandler returns the handler of GET /api/user/{id}.
+func userHandler(l loop) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
 		withMeta := r.URL.RawQuery == forward.MetaQuery
 		if r.URL.RawQuery != "" && !withMeta {
 			writeProblem(w, api.CodeInvalidParameter, onlyByID)

@@ -77,7 +77,7 @@ func check(c config) ([]proc.Member, shard.Layout, error) {
 		}
 	}
 
-	if _, err := allowedHosts(c); err != nil {
+	if _, err := api.AllowedHosts(c.AllowedHosts, ownHosts(c)...); err != nil {
 		return nil, layout, fmt.Errorf("%w: %w", proc.ErrSettings, err)
 	}
 
@@ -112,14 +112,14 @@ func isOrigin(text string) bool {
 	return err == nil && u.Host != "" && u.Scheme+"://"+u.Host == strings.ToLower(text)
 }
 
-// allowedHosts returns the names that a gateway without tokens serves, beyond those that every such gateway does.
-func allowedHosts(c config) ([]string, error) {
+// ownHosts returns the gateway's own addresses, which it serves without --allowed-hosts.
+func ownHosts(c config) []string {
 	own := []string{c.Listen}
 	if console, err := url.Parse(c.ConsoleURL); err == nil {
 		own = append(own, console.Host)
 	}
 
-	return api.AllowedHosts(c.AllowedHosts, own...)
+	return own
 }
 
 func hasTokens(c config) bool { return c.Tokens != "" || c.JWTKeys != "" }

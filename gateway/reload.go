@@ -9,6 +9,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/gateway/admission"
+	"tandem/gateway/api"
 	"tandem/gateway/auth"
 	"tandem/gateway/rest"
 	"tandem/internal/proc"
@@ -33,7 +34,7 @@ type handlers struct {
 func newHandlers(c config, service *rest.Service, lookup auth.Lookup) handlers {
 	h := handlers{withCORS: new(atomic.Pointer[http.Handler]), routes: new(atomic.Pointer[http.Handler])}
 	h.isOpen = lookup == nil
-	storeRoutes(h, c, service)
+	storeRoutes(h, c, service, rest.Routes(service))
 	limited := rest.LimitRequests(service, rest.Authorize(service, lookup, delegate(h.routes)))
 	h.api = rest.TrustProxies(service.Config.TrustedProxies, limited)
 	h.withCORS.Store(new(rest.AllowOrigins(c.CorsOrigins, h.api)))
@@ -41,11 +42,10 @@ func newHandlers(c config, service *rest.Service, lookup auth.Lookup) handlers {
 	return h
 }
 
-// storeRoutes builds the end of the chain. Both the fast path and net/http pass through it.
-func storeRoutes(h handlers, c config, service *rest.Service) {
-	routes := rest.Routes(service)
+// storeRoutes makes routes the end of the chain. Both the fast path and net/http pass through it.
+func storeRoutes(h handlers, c config, service *rest.Service, routes http.Handler) {
 	if h.isOpen {
-		hosts, _ := allowedHosts(c) // check has already validated them
+		hosts, _ := api.AllowedHosts(c.AllowedHosts, ownHosts(c)...) // check has already validated them
 		routes = rest.RefuseWebPages(service, hosts, c.CorsOrigins, routes)
 	}
 	h.routes.Store(&routes)
@@ -81,7 +81,8 @@ func runReload(service *rest.Service, h handlers, current *kong.Application, out
 
 		proc.SetLog(output, next.LogSettings)
 		admission.SetDeadline(service.Gate, budgetOf(next))
-		storeRoutes(h, next, reconfigured(*service, next))
+		renewed := reconfigured(*service, next)
+		storeRoutes(h, next, renewed, rest.Routes(renewed))
 		h.withCORS.Store(new(rest.AllowOrigins(next.CorsOrigins, h.api)))
 		service.Log.Info("settings reloaded", "taken", applied, "after a restart", needRestart)
 	}

@@ -35,6 +35,7 @@ var dispatchers = []string{
 var middleware = []string{
 	"gateway/front.serveClient: f.handler.ServeHTTP",
 	"gateway/front.closeWhenDraining: handler.ServeHTTP",
+	"gateway/front.closeAfterAmbiguousBody: handler.ServeHTTP",
 	"gateway.delegate: (*current.Load()).ServeHTTP",
 	"gateway/rest.TrustProxies: next.ServeHTTP",
 	"gateway/rest.AllowOrigins: handler.ServeHTTP",
@@ -44,6 +45,7 @@ var middleware = []string{
 	"gateway/rest.withConsolePolicy: next",
 	"gateway/rest.admitted: h",
 	"gateway/rest.preferAggregator: fromShard",
+	"aggregator.refuseForeignHosts: next",
 }
 
 // checkDispatchers reports the entries that match no call of a function value.

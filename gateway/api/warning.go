@@ -9,8 +9,9 @@ import (
 	"unicode/utf8"
 )
 
-// WarningHeader says how a query with strict=false was read, if that is probably not what its author meant. Without that
-// parameter, such a query is refused. A warning depends on no user, and never quotes the query, so proxies may log it.
+// WarningHeader says how a query with strict=false was read, if that is probably not what its author meant. Without
+// that parameter, such a query is refused. A warning depends on no user, and never quotes the query, so proxies may log
+// it.
 const WarningHeader = "Tandem-Warning"
 
 // The patterns apply to a value as it is written. So an escape silences a warning, which BindFilter relies on.

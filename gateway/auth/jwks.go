@@ -71,7 +71,8 @@ func readKeys(source string, pipes textfile.Pipes) ([]byte, error) {
 func checkRedirect(next *http.Request, before []*http.Request) error {
 	first := before[0].URL
 	leavesHTTPS := first.Scheme == "https" && next.URL.Scheme != "https"
-	leavesLoopback := !isExposed(first) && isExposed(next.URL)
+	isExposed := next.URL.Scheme == "http" && !host.IsLoopback(next.URL.Hostname())
+	leavesLoopback := isExposed && host.IsLoopback(first.Hostname())
 	if len(before) > maxRedirects || leavesHTTPS || leavesLoopback {
 		return fmt.Errorf("not following the redirect to %s: too many redirects, or one to http from https or loopback",
 			next.URL.Redacted())
@@ -153,13 +154,12 @@ func isURL(source string) bool {
 	return strings.HasPrefix(source, "https://") || strings.HasPrefix(source, "http://")
 }
 
-// isExposed reports whether keys fetched from a URL would cross a network without TLS.
-func isExposed(u *url.URL) bool { return u.Scheme == "http" && !host.IsLoopback(u.Hostname()) }
-
 // CheckKeySource rejects a --jwt-jwks whose keys would cross a network without TLS, unless insecure is set. The error
 // wraps host.ErrSettings.
 func CheckKeySource(source string, insecure bool) error {
-	if u, err := url.Parse(source); err == nil && isExposed(u) && !insecure {
+	u, err := url.Parse(source)
+	isExposed := err == nil && u.Scheme == "http" && !host.IsLoopback(u.Hostname())
+	if isExposed && !insecure {
 		return fmt.Errorf("%w: --jwt-jwks %s: anyone on the network path could substitute keys and forge JWTs; use "+
 			"https://, or pass --insecure (TANDEM_INSECURE=true) if the network is trusted", host.ErrSettings, u.Redacted())
 	}

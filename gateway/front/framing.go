@@ -9,9 +9,9 @@ import (
 
 // A proxy may see the end of a body elsewhere than net/http does, if a request has both Transfer-Encoding and
 // Content-Length, or Transfer-Encoding in HTTP/1.0. What follows could be a smuggled request, so the connection must be
-// closed (RFC 9112, section 6.1). But net/http removes the telling header, and closing after every chunked request would
-// slow down the clients that send nothing else. So this file looks for the headers in the bytes that net/http reads.
-// It cannot tell them from lines of a body, which at worst ends a connection early.
+// closed (RFC 9112, section 6.1). But net/http removes the telling header, and closing after every chunked request
+// would slow down the clients that send nothing else. So this file looks for the headers in the bytes that net/http
+// reads. It cannot tell them from lines of a body, which at worst ends a connection early.
 
 const (
 	lengthName   = "content-length:"

@@ -53,7 +53,8 @@ func servePurge(service *Service, c *call) response {
 
 	progress, emptied := admin.Purge(clusterOf(service), c.pathID)
 	for _, store := range emptied {
-		changeState(service, forgetCommand(store)) // after a failure, the next purge names the node again
+		survey := admin.SurveyIndexes(clusterOf(service), false, "")
+		admin.SendIndexChange(survey, forgetCommand(store)) // after a failure, the next purge names the node again
 	}
 	progress.Aggregators = forward.Purge(service.Aggregators, c.pathID)
 

@@ -35,13 +35,13 @@ func unlessTokensRequired(service *Service, next http.Handler) http.Handler {
 
 // allowAnonymous handles DELETE /admin/token-requirement.
 func allowAnonymous(service *Service, _ *call) response {
-	return changeState(service, "TOKENS "+textapi.TokensOptional)
+	survey := admin.SurveyIndexes(clusterOf(service), false, "")
+	return changeResponse(admin.SendIndexChange(survey, "TOKENS "+textapi.TokensOptional))
 }
 
-// changeState sends a text command that changes the cluster state, and is safe to repeat.
-func changeState(service *Service, command string) response {
-	survey := admin.SurveyIndexes(clusterOf(service), false, "")
-	if result := admin.SendIndexChange(survey, command); result.Code != "" {
+// changeResponse returns the response to a change of the cluster state that has nothing to report but its success.
+func changeResponse(result textapi.IndexResult) response {
+	if result.Code != "" {
 		return changeProblem(textapi.ChangeResult{Code: result.Code, Error: result.Error})
 	}
 

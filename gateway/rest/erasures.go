@@ -77,7 +77,8 @@ func serveErasures(service *Service, c *call) response {
 func parseErasureQuery(c *call, shards int) (s int, after shard.Position, faults []api.FieldError) {
 	if c.query.Has("shard") {
 		var err error
-		if s, err = strconv.Atoi(c.query.Get("shard")); err != nil || s < 0 || s >= shards {
+		s, err = strconv.Atoi(c.query.Get("shard"))
+		if err != nil || s < 0 || s >= shards {
 			faults = append(faults, api.FieldError{Field: "shard", Detail: fmt.Sprintf("expected 0 to %d", shards-1)})
 		}
 	}

@@ -54,7 +54,9 @@ func forgetNode(service *Service, c *call) response {
 		if store.Name != c.pathID {
 			continue
 		}
-		if resp = changeState(service, forgetCommand(store)); resp.status != http.StatusNoContent {
+		reachable := admin.SurveyIndexes(clusterOf(service), false, "")
+		resp = changeResponse(admin.SendIndexChange(reachable, forgetCommand(store)))
+		if resp.status != http.StatusNoContent {
 			break
 		}
 	}

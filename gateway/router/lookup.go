@@ -17,8 +17,8 @@ import (
 // values which never stop changing cannot starve it.
 const maxRestarts = 8
 
-// LookupWave is NextWave for the reads of the users who can have the ids and unique values that a query requires, or for
-// the recheck of those values' reservations.
+// LookupWave is NextWave for the reads of the users who can have the ids and unique values that a query requires, or
+// for the recheck of those values' reservations.
 func LookupWave(router *Router, last *Wave, j *Job) *Wave {
 	w := NextWave(last, len(j.plan.lookups)+len(j.plan.rechecks))
 	w.Cancel = j.Cancel

@@ -72,7 +72,8 @@ func OnLoopback(listen string) bool {
 // isAllowed means that the server authenticates its clients, or that the user has consented. remedy names the flags
 // that turn authentication on. The error wraps ErrSettings.
 func CheckExposure(listen string, isAllowed bool, remedy string) error {
-	if isAllowed || OnLoopback(listen) {
+	name, _, _ := net.SplitHostPort(listen)
+	if isAllowed || host.IsLoopback(name) {
 		return nil
 	}
 

@@ -38,7 +38,9 @@ func Check(c Config) ([]proc.Member, int, error) {
 		return nil, 0, fmt.Errorf("%w: --indexes: %w", proc.ErrSettings, err)
 	}
 
-	if err = cmp.Or(checkZone(c.Zone), checkValues(c), checkRetention(c), checkBuffers(c)); err != nil {
+	mayBeReached := !certs.IsOff(c.Settings) || certs.MayListenOpenly(c.Settings)
+	exposureErr := proc.CheckExposure(c.Listen, mayBeReached, "--certs")
+	if err = cmp.Or(checkZone(c.Zone), checkValues(c), exposureErr, checkRetention(c), checkBuffers(c)); err != nil {
 		return nil, 0, err
 	}
 	if c.Data == "" {
@@ -72,7 +74,6 @@ func checkValues(c Config) error {
 		proc.CheckListen("--listen", c.Listen),
 		proc.CheckListen("--metrics-listen", c.MetricsListen),
 		certs.Check(c.Settings),
-		proc.CheckExposure(c.Listen, !certs.IsOff(c.Settings) || certs.MayListenOpenly(c.Settings), "--certs"),
 		proc.Within("--cache-mb", c.CacheMB, 0, maxMB),
 		proc.Within("--wal-keep-mb", c.WalKeepMB, 0, maxMB),
 		proc.Within("--repair-mb", c.RepairMB, 1, maxMB),
