@@ -1,15 +1,16 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
 	"slices"
+	"sync"
 
 	"github.com/go-json-experiment/json"
-	"golang.org/x/sync/errgroup"
 
 	"tandem/gateway/api"
 	"tandem/shard"
@@ -35,20 +36,25 @@ func EraseUser(c Client, id string) error {
 func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePage, error) {
 	shards := slices.Sorted(maps.Keys(after))
 	pages := make([]api.ErasurePage, len(shards))
+	errs := make([]error, len(shards))
 
-	var readers errgroup.Group
-	readers.SetLimit(erasureReaders)
+	var readers sync.WaitGroup // not an errgroup, whose module every application would then link
+	running := make(chan struct{}, erasureReaders)
 	for i, s := range shards {
-		readers.Go(func() error {
+		running <- struct{}{}
+		readers.Go(func() {
+			defer func() { <-running }()
+
 			query := erasuresQuery(s, after[s])
 			for {
+				var next string
 				got, err := send(c, request{method: http.MethodGet, path: api.ErasuresPath + "?" + query.Encode()})
-				if err != nil {
-					return err
+				if err == nil {
+					next, err = joinErasures(&pages[i], got.body)
 				}
-				next, err := joinErasures(&pages[i], got.body)
-				if err != nil || next == "" {
-					return err
+				if next == "" {
+					errs[i] = err
+					return
 				}
 				query.Set("after", next)
 			}
@@ -59,7 +65,8 @@ func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePa
 
 		// A gateway of an earlier release lacks the route, and responds with 404 or, to a token without the admin role,
 		// with 403. A token that may not read at all gets that for a count too.
-		err := readers.Wait()
+		readers.Wait()
+		err := errs[0]
 		isEarlier := isUnknownToGateway(err)
 		if StatusOf(err) == http.StatusForbidden && ProblemOf(err).Detail != "" {
 			_, err = send(c, countOnce())
@@ -69,7 +76,7 @@ func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePa
 			return nil, nil
 		}
 	}
-	err := readers.Wait()
+	readers.Wait()
 
 	found := map[int]api.ErasurePage{}
 	for i, page := range pages {
@@ -78,7 +85,7 @@ func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePa
 		}
 	}
 
-	return found, err
+	return found, cmp.Or(errs...)
 }
 
 // isUnknownToGateway reports whether the gateway itself, and not a proxy before it, does not know a request's path.
