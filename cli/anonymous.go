@@ -10,6 +10,7 @@ import (
 // allowAnonymousFlags are the flags of "tandem allow-anonymous".
 type allowAnonymousFlags struct {
 	httpapi.Flags
+	outputFlags
 }
 
 // Help returns the details that kong prints for the command.
@@ -30,7 +31,11 @@ func (flags allowAnonymousFlags) Run(std command.Streams) error {
 		return requestFailure(err)
 	}
 
-	fmt.Fprintln(std.Out, "A gateway without tokens now serves everyone who can reach it.")
+	result := "A gateway without tokens now serves everyone who can reach it."
+	if flags.Output == "json" {
+		result = `{"tokensRequired":false}`
+	}
+	_, err = fmt.Fprintln(std.Out, result)
 
-	return nil
+	return err
 }

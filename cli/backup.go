@@ -149,7 +149,7 @@ func (flags backupFlags) Run(std command.Streams, parent *backupCommands) error 
 
 	if !flags.Follow {
 		signal.Reset(syscall.SIGPIPE) // the work is saved
-		defer warnWithoutRetention(gateway, std.Log, "restore --at cannot reach the times between two backups; use "+
+		defer warnWithoutRetention(gateway, std.Log, "restore --at may not reach the times between two backups; use "+
 			"backup --follow, or start the nodes with --event-retention")
 	}
 	reportBackup(std, parent.SummaryFlags, summary, start)

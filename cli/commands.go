@@ -118,7 +118,7 @@ func grammarOptions(out, log io.Writer) []kong.Option {
 // commandGroups arranges the top-level commands for --help.
 var commandGroups = []struct{ title, names string }{
 	{"Commands for users", "user import export index private"},
-	{"Commands for the cluster", "status nodes purge accept-loss dev"},
+	{"Commands for the cluster", "status nodes purge accept-loss allow-anonymous dev"},
 	{"Commands for backups", "backup restore offsite"},
 	{"Commands for the change feed", "changes sink aggregator"},
 	{"Commands for this program", "version completion"},
@@ -141,7 +141,7 @@ func printGroupedHelp(options kong.HelpOptions, ctx *kong.Context) error {
 	for _, group := range commandGroups {
 		text += "\n" + group.title + ":\n"
 		for name := range strings.FieldsSeq(group.names) {
-			text += wrapped(fmt.Sprintf("  %-13s", name), summaries[name])
+			text += wrapped(fmt.Sprintf("  %-17s", name), summaries[name])
 		}
 	}
 	_, err := fmt.Fprintf(ctx.Stdout, "%s\n"+moreHelp, text, ctx.Model.Name)

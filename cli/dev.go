@@ -56,7 +56,8 @@ func (flags devFlags) Validate() error {
 func (devFlags) Help() string {
 	return "Runs nodes and a gateway until Ctrl-C, and restarts any that exit. With --detach they run until --stop, " +
 		"and none is restarted. The data is kept for the next start; delete the directory to start empty. By default " +
-		"a new cluster has the email index."
+		"a new cluster has the email index. The processes take further settings from the environment, such as " +
+		"TANDEM_TOKENS and TANDEM_CORS_ORIGINS."
 }
 
 // Run runs "tandem dev".

@@ -138,7 +138,7 @@ func TestNodesCommands(t *testing.T) {
 			[]string{"cannot say whether the data directory of db-3 is still needed. Keep it until"}},
 		"finished at once": {"cancel", []any{applied(drained)}, 0, []string{`nodes list --removed" says whether`}},
 		"list removed":     {"list --removed", []any{kept}, 0, []string{"db-3 has left the cluster, but keep"}},
-		"none is known":    {"list --removed", []any{drained}, 0, []string{"any that is not listed until"}},
+		"none is known":    {"list --removed", []any{drained}, 0, []string{"any removed node that is not listed until"}},
 		"watch past an extension": {"drain db-3 --wait",
 			[]any{applied(draining), extended, clusterOf(3, nil, "db-0", "db-2", "db-4"), gone}, 0,
 			[]string{"replace db-1 and db-3 with db-4", "stalled: why\n  to do: this", "Finished: drain db-3"}},

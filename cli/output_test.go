@@ -26,7 +26,8 @@ func grammar() *kong.Node {
 func TestEveryCommandWithAResultTakesJSON(t *testing.T) {
 	t.Parallel()
 	withoutResult := []string{"sink", "aggregator", "completion"}
-	withVariable := []string{"user", "status", "purge", "nodes", "index", "private", "accept-loss", "version"}
+	withVariable := []string{"user", "status", "purge", "nodes", "index", "private", "accept-loss", "version",
+		"allow-anonymous"}
 
 	for _, command := range grammar().Leaves(true) {
 		family := strings.Fields(command.Path())[0]

@@ -40,7 +40,7 @@ func welcome(p Plan, detached bool, restart time.Duration) string {
 	tandem := shell.Word(proc.Typed(filepath.Join(own, "tandem")))
 
 	var b strings.Builder
-	fmt.Fprintf(&b, "Tandem is running. REST: http://%s/api/user/\n", p.HTTP)
+	fmt.Fprintf(&b, "Tandem is running. REST: http://%s/api/user\n", p.HTTP)
 	for i, name := range p.Names {
 		fmt.Fprintf(&b, "  %-8s %s\n", name, p.Addrs[i])
 	}
