@@ -16,7 +16,7 @@ import (
 const (
 	expectedField = "id, name, email, group, created, updated or attributes.KEY, with an unusual key in double quotes"
 	expectedTime  = "a time in RFC 3339, such as 2026-01-31T09:30:00Z, or a date such as 2026-01-31"
-	expectedList  = `several values in the form FIELD=("a" OR "b")`
+	expectedList  = `several values in the form FIELD=(1 OR 2) or FIELD=("a" OR "b")`
 )
 
 var (
@@ -73,6 +73,8 @@ func unquote(w *word) error {
 		w.literal = w.Text[1:last]
 	case strings.Contains(w.Text, `",`):
 		return expectedAt(w.Pos.Offset, "one text, or "+expectedList)
+	case strings.HasPrefix(w.Text, `["`):
+		return expectedAt(w.Pos.Offset, `a text, not an array; FIELD="a" tests the elements of an array`)
 	case strings.ContainsAny(w.Text, `"“”\`):
 		return expectedAt(w.Pos.Offset, "a whole text in straight double quotes, with the escapes of JSON")
 	default:
@@ -128,7 +130,7 @@ func checkComparison(field string, o *operand, w *word, filter string) error {
 	case isQuoted: // the remaining cases are about the syntax of other languages, which quotes rule out
 		return nil
 	case w.Text == "null":
-		return expectedAt(at, "a value; NOT FIELD:* finds the users without one")
+		return expectedAt(at, "a value; FIELD:* finds the users with one, and NOT FIELD:* those without")
 	case strings.Contains(w.Text, "*"):
 		return expectedAt(at, "a value without *; "+noWildcards)
 	case strings.ContainsAny(w.Text, ",|["):

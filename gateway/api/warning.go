@@ -132,7 +132,7 @@ func doubtWord(branches []branch, i int, text string) string {
 
 	switch {
 	case isAlternative:
-		return searched + "write " + expectedList + ", or put the search in parentheses"
+		return searched + "write " + expectedList
 	case isQuoted && b.negated && strings.Contains(lower, "*"): // otherwise it may come from a search box
 		return `* is read as an ordinary character; leave it out to search for a part, or write \u002a`
 	case isQuoted:

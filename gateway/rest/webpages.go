@@ -10,7 +10,7 @@ import (
 )
 
 const crossOriginDetail = "a page of another origin may not write to a gateway without tokens; if the page is yours, " +
-	"add its origin to the gateway's --cors-origins"
+	"add its origin to the gateway's --cors-origins (TANDEM_CORS_ORIGINS)"
 
 // RefuseWebPages is middleware for a gateway without tokens, which a browser would otherwise let any page use. hosts
 // are from api.AllowedHosts, and origins are those of AllowOrigins.
