@@ -2,9 +2,13 @@ package e2e
 
 import (
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -51,4 +55,36 @@ func TestErasedUserStaysErased(t *testing.T) {
 	expect(fresh, "erased bob", "user", "erase", "bob")
 	expect(fresh, "1 user left out as erased", "restore", dir, "--overwrite")
 	fresh.eventually(http.StatusNotFound, "GET", "/api/user/bob", "")
+}
+
+func TestAnErasureDuringARestoreHolds(t *testing.T) {
+	t.Parallel()
+	c, dir := startPlan(t, planTest(t, 3)), t.TempDir()
+	gateway := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.plan.HTTP})
+
+	for _, mode := range []string{"--resume", "--overwrite"} {
+		erased, reused := "erased"+mode, "reused"+mode
+		c.putWhole(erased, "old@e", 1, "")
+		c.putWhole(reused, "old@e", 1, "")
+		c.mustTandem("backup", dir)
+		c.mustTandem("user", "delete", erased)
+		c.mustTandem("user", "delete", reused)
+
+		var first sync.Once
+		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPost {
+				first.Do(func() {
+					c.mustTandem("user", "erase", erased, reused)
+					c.putWhole(reused, "new@e", 1, "")
+				})
+			}
+			gateway.ServeHTTP(w, r)
+		}))
+		said, err := c.tandemCommand("restore", dir, mode, "--gateway", proxy.URL).CombinedOutput()
+		t.Logf("%v: %s", err, said) // the new user is a difference
+		proxy.Close()
+
+		c.eventually(http.StatusNotFound, "GET", "/api/user/"+erased, "")
+		c.expectWhole(reused, "new@e", "")
+	}
 }

@@ -82,6 +82,7 @@ func fillCluster(ctx context.Context, j job) error {
 	}
 	if err == nil {
 		result, err = createUsers(ctx, j.gateway, j.plan, present, display)
+		err = eraseAgain(ctx, j, err)
 	}
 	if err == nil {
 		found, err = backup.TakeDigests(j.plan, clusterUsers(ctx, j, display))

@@ -105,6 +105,9 @@ func finishUndo(ctx context.Context, u *undo, err error) error {
 	u.census.Close()
 
 	j, r := u.job, u.result
+	if !j.flags.DryRun {
+		err = eraseAgain(ctx, j, err)
+	}
 	j.summary.Complete = err == nil
 	j.summary.Created, j.summary.Changed = r.created, r.updated
 	j.summary.Deleted, j.summary.Unchanged = r.deleted, r.equal
