@@ -23,6 +23,7 @@ type branch struct {
 	clause       *disjunction  // the operand with its alternatives
 	holds, fails label         // where to continue if the operand holds, and if it does not
 	depth        int           // the parentheses around it
+	isEnclosed   bool          // its clause has an AND on either side
 	negated      bool          // an odd number of NOTs apply to it
 	terms        []search.Term // it holds if one of them does; a group has none, and continues with its first operand
 }
@@ -87,6 +88,7 @@ func branchesOf(group *conjunction, whole branch) (branches []branch) {
 			b := whole
 			b.operand = o
 			b.clause = clause
+			b.isEnclosed = i > 0 && i+1 < len(group.All)
 			if i+1 < len(group.All) { // the next clause must hold too
 				b.holds = label(group.All[i+1].Any[0].Pos.Offset)
 			}

@@ -43,6 +43,8 @@ func filterWarning(branches []branch, text string) (warning FieldError, position
 		case i > 0 && excludesEither(branches[i-1], b):
 			doubt = "every value differs from one of these two, so OR selects all; write AND, or NOT (a AND b) for an " +
 				"array that lacks one of two elements"
+		case i > 0 && joinsConjunctions(branches[i-1], b):
+			doubt = "OR binds tighter than AND; write (a AND b) OR (c AND d), or a AND (b OR c) AND d"
 		case strings.Count(b.Subject.Text, ".") > 1 && arrayPosition.MatchString(b.Subject.Text):
 			doubt = `a number in a path is read as a key, not as a position in an array; write FIELD:"text" to test for ` +
 				"a member, or quote the key"
@@ -103,6 +105,12 @@ func excludesEither(a, b branch) bool {
 	bothExclude := excludes(a) && excludes(b)
 
 	return areAlternatives && bothExclude && a.Subject.Text == b.Subject.Text
+}
+
+// joinsConjunctions reports whether two branches are like b and c in a AND b OR c AND d, which SQL reads otherwise.
+// Alternatives for one field are most likely meant as they are read.
+func joinsConjunctions(b, c branch) bool {
+	return b.clause == c.clause && c.isEnclosed && b.Subject.Text != c.Subject.Text
 }
 
 // excludes reports whether a branch selects the users who differ from its values.

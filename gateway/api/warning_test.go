@@ -20,7 +20,8 @@ func TestASlipWarnsOrIsRefused(t *testing.T) {
 		`^attributes.roles.0="admin"`, `ada ^or grace`, `plan ^is pro`, `attributes.city=New ^York`, `created<2025-01-31 -^90d`,
 		`^- group=7`, `^name~ada`, `NOT ^verified`, `group!=1 OR ^group!=2`, `NOT id=a OR NOT ^id=b`, `group=1 OR -^1`,
 		`attributes.seen<^"90 days ago"`, `attributes.seen<^"31/01/2025"`, `attributes.seen>^"$CUTOFF"`, `email!=^"a%"`,
-		`attributes.zip!=^"10%"`, `NOT attributes.may:^"users:*"`, `NOT starts_with(name, ^"a*")`} {
+		`attributes.zip!=^"10%"`, `NOT attributes.may:^"users:*"`, `NOT starts_with(name, ^"a*")`,
+		`group=1 AND name=a OR ^group=2 AND name=b`} {
 		before, after, _ := strings.Cut(marked, "^")
 		lax, bad := ParseListQuery(url.Values{"filter": {before + after}, "strict": {"false"}})
 		if bad != nil || lax.Warning.Detail == "" || lax.Position != 0 {
@@ -49,7 +50,7 @@ func TestAnOrdinaryFilterIsStrict(t *testing.T) {
 		`-ada`, `NOT "ada"`, `NOT attributes.a:*`, `attributes.a."0"=1`, `attributes.2025=1`, `name="\u002a"`, `name=""`,
 		`NOT (group=1 OR group=2)`, `group!=1 group!=2`, `attributes.a=true(id=a)`, `attributes.off="10%"`,
 		`attributes.may:"users:*"`, `NOT (attributes.roles=a AND attributes.roles=b)`, `created<=2025-01-31T00:00:00Z`,
-		`attributes.price>"\u00245"`} {
+		`attributes.price>"\u00245"`, `id:* AND group=1 OR group=2 AND name=b`, `id:* AND (name=a OR group=2) AND name=b`} {
 		if _, bad := parseStrictly("filter", filter); bad != nil {
 			t.Errorf("%s: got %v", filter, bad)
 		}
