@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -39,6 +41,10 @@ func Start(ctx context.Context, p Plan) ([]Process, error) {
 		if err := CheckFree(addr); err != nil {
 			return nil, fmt.Errorf("%w: %s cannot listen on %s: %w", ErrPlan, names[i], addr, err)
 		}
+	}
+
+	if err := removeUnusedSnapshots(p); err != nil {
+		return nil, err
 	}
 
 	founds := isNew(p)
@@ -86,6 +92,19 @@ func Start(ctx context.Context, p Plan) ([]Process, error) {
 	}
 
 	return started, nil
+}
+
+// removeUnusedSnapshots deletes the snapshots of the aggregators that an earlier start had and this one lacks, because
+// no purge would reach the users in them. An aggregator that returns copies its users again.
+func removeUnusedSnapshots(p Plan) error {
+	files, err := fs.Glob(os.DirFS(p.Dir), aggregatorPrefix+"*/users.snapshot*")
+	for _, file := range files {
+		if !slices.Contains(p.Aggregators.Names, filepath.Dir(file)) {
+			err = errors.Join(err, os.Remove(filepath.Join(p.Dir, file)))
+		}
+	}
+
+	return err
 }
 
 // isNew reports whether none of a plan's nodes has a data directory yet.

@@ -3,7 +3,10 @@ package dev
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
+	"testing/fstest"
 
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/wire/textapi"
@@ -19,6 +22,25 @@ func TestANewClusterIsReadyOnceItsVersionIsActive(t *testing.T) {
 		fake.SetScript(fake.Script{"COPIES": textapi.Copies{VersionPending: pending}}, node)
 		if err := awaitFounding(ended, plan); !errors.Is(err, want) {
 			t.Errorf("pending: %t: got %v, want %v", pending, err, want)
+		}
+	}
+}
+
+func TestOnlyRunningAggregatorsKeepTheirSnapshots(t *testing.T) {
+	p := Plan{Dir: t.TempDir(), Aggregators: Aggregators{Names: []string{"aggregator-0"}}}
+	stays := map[string]bool{"aggregator-0/users.snapshot": true, "aggregator-1/users.snapshot": false,
+		"aggregator-1/notes.txt": true}
+	files := fstest.MapFS{}
+	for name := range stays {
+		files[name] = &fstest.MapFile{}
+	}
+	if err := errors.Join(os.CopyFS(p.Dir, files), removeUnusedSnapshots(p)); err != nil {
+		t.Fatal(err)
+	}
+
+	for name, want := range stays {
+		if _, err := os.Stat(filepath.Join(p.Dir, name)); (err == nil) != want {
+			t.Errorf("%s: got %v, want it to stay: %t", name, err, want)
 		}
 	}
 }
