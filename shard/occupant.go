@@ -10,6 +10,9 @@ type Occupant struct {
 	Shards        int
 }
 
+// ForeignData is the result of WrongOccupant for a node that differs only in its cluster's incarnation.
+const ForeignData = "its data directory belongs to another cluster of the same name"
+
 // WrongOccupant returns why the node found at an address is not the expected one, or "" if it is.
 func WrongOccupant(found, expected Occupant) string {
 	switch {
@@ -22,7 +25,7 @@ func WrongOccupant(found, expected Occupant) string {
 	case found.Shards != 0 && found.Shards != expected.Shards:
 		return fmt.Sprintf("it runs with --shards %d, expected %d", found.Shards, expected.Shards)
 	case found.Incarnation != "" && expected.Incarnation != "" && found.Incarnation != expected.Incarnation:
-		return "its data directory belongs to another cluster of the same name"
+		return ForeignData
 	}
 
 	return ""

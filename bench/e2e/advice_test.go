@@ -110,6 +110,9 @@ func TestAdviceWhenEveryRaftStateIsCorrupt(t *testing.T) {
 	c.killNodes()
 	nodeCommand(t, recoverArgs(c.dataDirs(), "--allow-loss"), 0, "a new incarnation", "tandem-node accept-loss --data")
 	c.launchNodes()
+	c.awaitAdvice("restart this gateway instead")
+	c.stop(c.plan.Nodes)
+	c.relaunch(c.plan.Nodes)
 	c.awaitAdvice("the only whole copy", "run `tandem-node accept-loss --data DIR --shards ")
 
 	c.killNodes()

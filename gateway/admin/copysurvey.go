@@ -28,6 +28,7 @@ type copyReport struct {
 	route    peer.Route
 	status   textapi.Status
 	outdated bool  // the node's release lacks the command
+	foreign  bool  // it has another cluster's data
 	err      error // why the query failed
 }
 
@@ -69,7 +70,8 @@ func queryCopies(cluster Cluster, slot shard.Slot, seen []api.NodeOverview) copy
 		err = fmt.Errorf("%w: another process is at its address: %s", errNotSent, wrong)
 	}
 	if err != nil {
-		return copyReport{route: r.route, outdated: errors.Is(err, errUnknownCommand), err: err}
+		return copyReport{route: r.route, outdated: errors.Is(err, errUnknownCommand),
+			foreign: wrong == shard.ForeignData, err: err}
 	}
 
 	return r

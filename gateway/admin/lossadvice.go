@@ -20,6 +20,9 @@ const (
 	noMajorityAdvice = "make sure that more than half of the nodes run with their data and can reach each other. Only " +
 		"if half of the data directories or more are gone for good, " + recoverAdvice
 
+	foreignAdvice = "the nodes have another cluster's data than this gateway has served: start them with their own " +
+		"data directories. If you have replaced the cluster, or a recovery has said so, restart this gateway instead"
+
 	outdatedAdvice = "start every stopped node with its data. Nodes of an earlier release cannot report their copies, " +
 		`so upgrade them before you accept a loss, or follow "Accept data loss" in docs/troubleshooting.md`
 )
@@ -28,6 +31,11 @@ const (
 func CopySilence(survey CopySurvey) string {
 	if slices.ContainsFunc(survey.reports, func(r copyReport) bool { return r.outdated }) {
 		return "the copies cannot be compared: " + outdatedAdvice
+	}
+
+	hasOwn := slices.ContainsFunc(survey.reports, func(r copyReport) bool { return r.status.Node != "" })
+	if !hasOwn && slices.ContainsFunc(survey.reports, func(r copyReport) bool { return r.foreign }) {
+		return foreignAdvice
 	}
 
 	return "no node is in contact with a majority: " + noMajorityAdvice
