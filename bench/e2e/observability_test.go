@@ -207,7 +207,8 @@ func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
 	// Scrape a second gateway too, which accepts only a token with the role monitor.
 	token, tokens := filepath.Join(dir, "token"), filepath.Join(dir, "tokens")
 	err = errors.Join(os.WriteFile(token, []byte("secret\n"), 0o600),
-		os.WriteFile(tokens, fmt.Appendf(nil, "%x monitor prometheus", sha256.Sum256([]byte("secret"))), 0o600))
+		os.WriteFile(tokens, fmt.Appendf(nil, "%x monitor prometheus\n%x admin ada", sha256.Sum256([]byte("secret")),
+			sha256.Sum256([]byte("admin"))), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -217,6 +218,8 @@ func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
 		t.Fatal(err)
 	}
 	defer dev.StopProcesses([]dev.Process{gateway}, dev.StopGrace)
+	succeed(t, dev.AwaitGateway(t.Context(), gateway, guarded))
+	c.allowAnonymous(guarded, "admin")
 
 	settings := strings.NewReplacer("alerts.yaml", rules, ": 5s", ": 500ms", "gateway:8080", c.plan.HTTP+`","`+guarded,
 		"/run/secrets/tandem-monitor-token", token,

@@ -45,6 +45,14 @@ func (c *testCluster) plant(id, value string) {
 	}, `"status":20`)
 }
 
+// allowAnonymous lets the cluster's own gateway, which has no tokens, serve again beside one that has just started with them.
+func (c *testCluster) allowAnonymous(guarded, adminToken string) {
+	c.t.Helper()
+	c.eventually(http.StatusServiceUnavailable, "GET", "/api/user/count", "")
+	c.mustTandem("allow-anonymous", "--gateway", guarded, "--token", adminToken)
+	c.eventually(http.StatusOK, "GET", "/api/user/count", "")
+}
+
 var base64Run = regexp.MustCompile(`[\w-]{20,}`)
 
 // lacksMarker fails the test if a text has the marker, even inside a cursor.
@@ -192,6 +200,7 @@ func TestPrivateValueIsInNoOutput(t *testing.T) {
 		dev.Commands(plan)[3], []string{"--listen", guarded, "--tokens", plan.Dir + "/tokens", "--audit-log", plan.Dir + "/audit.out",
 			"--jwt-jwks", plan.Dir + "/jwks", "--jwt-issuer", "login", "--jwt-audience", "tandem"})))
 	succeed(t, dev.AwaitGateway(t.Context(), c.processes[4], guarded))
+	c.allowAnonymous(guarded, "admin")
 
 	checkPrivateRequests(c, guarded)
 	checkPrivateJWTs(c, guarded, signer)

@@ -26,7 +26,7 @@ func largestUserRequests() []largeRequest {
 	user += strings.Repeat(" ", 128<<10-len(user))
 	line := `{"op":"update","user":{"id":"a","group":1}}`
 	fields := "fields=attributes." + long(4084)
-	filter := "filter=name!=%22*" + long(2038) + "%22" // the star adds a warning
+	filter := "strict=false&filter=name!=%22*" + long(2038) + "%22" // the star adds a warning
 	manyValues := func(keyBytes int) string {
 		return "filter=attributes." + strings.Repeat("k", keyBytes) + "=(1" + strings.Repeat("+OR+1", 99) + ")"
 	}

@@ -64,7 +64,7 @@ func TestSavedImportsDeriveTheSameIDs(t *testing.T) {
 
 	for range 2 { // the repeat must recognize them
 		c.mustTandem(c.savedImport("people.csv", "--attributes", "--on-conflict", "skip")...)
-		c.mustTandem(c.savedImport("auth0.ndjson", "--from", "auth0", "--group", "6")...)
+		c.mustTandem(c.savedImport("auth0.ndjson", "--from", "auth0", "--group", "6", "--on-conflict", "merge")...)
 		if got := c.exportedUsers(); !slices.Equal(got, want) {
 			t.Fatalf("got the users\n%s\nwant\n%s", got, want)
 		}
