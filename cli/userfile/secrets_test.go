@@ -22,17 +22,31 @@ func TestTitlesOfSecrets(t *testing.T) {
 	for _, title := range []string{"Password [Required]", "Initial password [passwordProfile] Required", "password_plain",
 		"API key (live)", "clientSecret", "remember_digest", "Password (required)", "Password *", "Password Hash", "API-KEY",
 		"userPw", "PIN2", "2FA code", "Passwort", "Senha", "senhaHash", "Mot de passe", "mot_de_passe", "Contraseña",
-		"contrasen\u0303a", "Lösenord", "Hasło", "ŞIFRE", "Пароль", "登录密码", "Mật khẩu"} {
+		"contrasen\u0303a", "Lösenord", "Hasło", "ŞIFRE", "Пароль", "登录密码", "Mật khẩu", "SecurityStamp", "session_id",
+		"PHPSESSID", "magic_link", "resetUrl", "confirm_email_hash", "credentials"} {
 		expectSecret(t, title, "text", true)
 	}
 	for _, title := range []string{"prefer_digests", "secretary", "email_digest", "password_changed_at", "secretCreatedAt",
 		"Change Password at Next Sign-In", "avatar_hash", "Bus pass", "has_api_key", "token_count", "resenha", "passport",
-		"PIN code", "public_key", "value"} {
+		"PIN code", "public_key", "value", "email_hash", "course_session_id", "login_url"} {
 		expectSecret(t, title, "text", false)
 	}
 	expectSecret(t, "otp", "FALSE", false)
-	expectSecret(t, "user_token", "t", true)
+	expectSecret(t, "user_token", "k", true)
 	expectSecret(t, "is_token", "more than a flag", true)
+}
+
+func TestFlagsAndCountsAreNoSecrets(t *testing.T) {
+	for _, cell := range strings.Fields("must_change_password=1 must_change_password=NULL change_password=0 otp=1 " +
+		"forgot_password=no send_password=N reset_password=t magic_link=Yes tokens=120 API_KEYS=2 session_id=17") {
+		title, value, _ := strings.Cut(cell, "=")
+		expectSecret(t, title, value, false)
+	}
+	for _, cell := range strings.Fields("pin=0 pin=12 password=1 Senha=no user_pin=12 reset_code=1234 pins=1234 token=120 " +
+		"change_password=hunter2 backup_codes=12345678 tokens=1234567890123456") {
+		title, value, _ := strings.Cut(cell, "=")
+		expectSecret(t, title, value, true)
+	}
 }
 
 func TestValuesThatAreSecrets(t *testing.T) {
@@ -40,11 +54,12 @@ func TestValuesThatAreSecrets(t *testing.T) {
 	for _, value := range []string{goodHash, "old: " + goodHash, "{bcrypt}" + goodHash, "$6$salt$" + key, "$P$" + key,
 		"$y$j9T$" + key, "argon2$argon2id$v=19$" + key, "sha1$salt$" + key, "pbkdf2:sha256:600000$salt$" + key,
 		"scrypt:32768:8:1$salt$" + key, "SCRAM-SHA-256$4096:" + key, "{SSHA}" + key, "AQAAAAIAAYag" + key,
-		"*" + strings.Repeat("A1", 20), "-----BEGIN EC PRIVATE KEY-----\n" + key, "otpauth://totp/a?secret=" + key} {
+		"*" + strings.Repeat("A1", 20), "-----BEGIN EC PRIVATE KEY-----\n" + key, "otpauth://totp/a?secret=" + key,
+		"{PKCS5S2}" + key, ":pbkdf2:sha512:30000:64:" + key, "pbkdf2:sha1:1000:" + key, ":B:1f:" + strings.Repeat("a1", 16)} {
 		expectSecret(t, "x", value, true)
 	}
 	for _, value := range []string{"$5", "$5 to $10 for each of the first twenty", "US$100", "{base}/" + key, "*", key,
-		"-----BEGIN PUBLIC KEY-----\n" + key, "[draft", `{"a":"b"}`} {
+		"-----BEGIN PUBLIC KEY-----\n" + key, "[draft", `{"a":"b"}`, ":smile:", "sha256:" + key} {
 		expectSecret(t, "x", value, false)
 	}
 }
@@ -55,14 +70,14 @@ func TestSecretsAreFoundWhereverTheyAre(t *testing.T) {
 	for text, want := range map[string]string{
 		user(`"a":[{"apiKey":"k"}]`):                                                 "a.0.apiKey",
 		user(`"attributes":{"password":"p","b":1}`):                                  "password",
-		user(`"pin":730155,"pass":123456,"tokens":5000,"pw":"","otp":true`):          "pin pass",
+		user(`"pin":730155,"pass":123456,"tokens":5000,"pw":"","otp":1`):             "pin pass",
 		user(`"earlier":["x","` + goodHash + `"]`):                                   "earlier.1",
 		user(`"a":[{"Name":"city","Value":"x"},{"Name":"api_key","Value":"k"}]`):     "a.1.Value",
 		user(`"a":[{"name":"api_key"},{"value":"x"}]`):                               "",
 		user(`"b":1,"meta":{"private":["b","c"]}`):                                   "b c",
 		user(`"meta":{"private":true}`):                                              "",
-		user(`"token":"t","meta":{"private":["kept"]},"kept":{"password":"public"}`): "token",
-		"name,email,data\nn,e,\"{\"\"a\"\":{\"\"token\"\":\"\"t\"\"}}\"":             "data.a.token",
+		user(`"token":"k","meta":{"private":["kept"]},"kept":{"password":"public"}`): "token",
+		"name,email,data\nn,e,\"{\"\"a\"\":{\"\"token\"\":\"\"k\"\"}}\"":             "data.a.token",
 		"name,email,attributes.a.secret,META.PRIVATE\nn,e,s,[\"b\"]":                 "b a.secret",
 	} {
 		got := readText(t, text, Options{Attributes: true, Public: []string{"Kept"}, Group: new(int64(1))})
