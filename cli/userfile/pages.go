@@ -24,7 +24,10 @@ var (
 		`entries|docs|hits)?|totalrecordcount|numfound)$`)
 	countName = regexp.MustCompile(pagingObjects + `count$`) // of the whole list, or only of the page
 	pagesName = regexp.MustCompile(pagingObjects + `(totalpages|pagecount|lastpage|pages)$`)
-	moreName  = regexp.MustCompile(pagingObjects + `(hasmore|hasnext|hasnextpage|more|istruncated)$`)
+	moreName  = regexp.MustCompile(pagingObjects + `((has)?more(records|results|items|pages|data)?(available)?|` +
+		`hasnext(page)?|(is)?truncated)$`)
+	endName   = regexp.MustCompile(pagingObjects + `((is)?last(page)?|endof(stream|list|results))$`) // as a boolean
+	startName = regexp.MustCompile(pagingObjects + `(is)?first(page)?$`)                             // likewise
 	nextName  = regexp.MustCompile(pagingObjects + `(next(page|records)?(link|ur[il]|cursor|token|offset|marker)?|` +
 		`(page|pagination|continuation)token|lastevaluatedkey\.\w+|listmetadata\.after)(\.\w+)?$`)
 	previousName = regexp.MustCompile(pagingObjects + `((has)?prev(ious)?(page)?(link|ur[il])?(\.href)?|offset)$`)
@@ -65,8 +68,12 @@ func readPaging(p *paging, path, list string, token jsontext.Token) {
 	isCounter := name == "next" && token.Kind() == '0' // a small database's next id
 
 	switch {
-	case moreName.MatchString(name) && text == "false":
+	case moreName.MatchString(name) && text == "false", endName.MatchString(name) && text == "true":
 		p.page.saysLast = true
+	case endName.MatchString(name) && text == "false":
+		p.page.next = path
+	case startName.MatchString(name) && text == "false":
+		p.page.previous = path
 	case !isSet, isCounter:
 	case totalName.MatchString(name) && number > 0:
 		p.total = min(number, cmp.Or(p.total, number))
