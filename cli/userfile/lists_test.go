@@ -105,6 +105,16 @@ func TestNoNameIsStoredInHalf(t *testing.T) {
 		"name,surname\n田中太郎,田中":                     "田中太郎",
 		"name,first_name\nBob Lind,Robert":          "Bob Lind",
 		"name,first_name,last_name\nBob,Robert,Orr": "Bob",
+		"name,last_name\nAnn Mueller,Müller":        "Ann Mueller",
+		"name,last_name\nMae,Ma":                    "Mae Ma",
+		"name,last_name\nMary Ann,Lee":              "Mary Ann Lee",
+		"Name,Last\nAnn,Lee":                        "Ann Lee",
+		"name,family\nAnn,Lee":                      "Ann Lee",
+		"first_name,last_nm\nAnn,Lee":               "Ann Lee",
+		"name,last\nAnn,today":                      "Ann",
+		"name,last\nAnn,3 May":                      "Ann",
+		"name,family\nAnn,Yes":                      "Ann",
+		"name,family\nAnn Lee,Premium":              "Ann Lee",
 		"Full name,surname\nMo,Ek":                  "Mo",
 	} {
 		cases = append(cases, accountCase{"", "email," + replace(table, "\n", "\ne,"), `"name":"` + want + `"`, ""})
@@ -114,6 +124,20 @@ func TestNoNameIsStoredInHalf(t *testing.T) {
 	for _, options := range []Options{{Map: []string{"name=name"}}, {Omit: []string{"surname"}}} {
 		checkAccounts(t, options, []accountCase{{"", "name,surname,email\nMo,Ek,e", `"name":"Mo"`, ""}})
 	}
+}
+
+func TestTheFileDecidesWhetherNamesAreWhole(t *testing.T) {
+	const header, whole, half = "name,last_name,email\n", "Mo Ek,Ek,e\n", "Mo,Ek,e\n"
+
+	checkAccounts(t, Options{}, []accountCase{
+		{"", header + "Ann Lee,Kim,e\nAcme Inc,Kim,e\n" + whole, `"name":"Acme Inc"`, "is completed"},
+		{"", header + "Mary Ann,Lee,e\n" + whole + half + half, `"name":"Mary Ann Lee"`, "seems whole"},
+		{"", header + strings.Repeat(whole, nameSample) + strings.Repeat(half, 2*nameSample) + "Ann Lee,Kim,e", `"Ann Lee"`, "Kim"},
+		{"", "Name,Last,email\nMary Ann,Lee,e\n" + half, `"name":"Mary Ann Lee"`, ""},
+		{"", "first_name,apellido,email\nMary Ann,Lee,e\n" + whole, `"name":"Mary Ann Lee"`, ""},
+		{"", `{"name":"Ann Lee","surname":"Kim","email":"e"}` + "\n" + `{"name":"Mo Ek","surname":"Ek"}`, "seems whole", "Lee Kim"},
+		{"", header + whole + half, "is completed", "ignoring"},
+	})
 }
 
 func TestInvisibleCharactersLeaveEmails(t *testing.T) {

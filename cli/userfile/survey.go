@@ -20,6 +20,9 @@ const (
 	maxHeldBytes = 32 << 20
 )
 
+// nameSample is how many users decide whether the names of a file are whole.
+const nameSample = 1000
+
 // survey is what the records of a file have had so far.
 type survey struct {
 	titles       []string // of the first record
@@ -30,6 +33,8 @@ type survey struct {
 	hasPasswords bool
 	hasUsers     bool // some record would be written
 	hasAddresses bool // some record has an email address
+	sampled      int  // users, up to nameSample
+	halfLead     int  // how many more of those have half a name than a whole one
 	surprises    surprises
 	types        columnTypes
 	idLines      map[uint64]int // the line of each recent account, by the hash of its id
@@ -40,6 +45,8 @@ type heldRecord struct {
 	Record
 	layout        *fields.Layout
 	omitsPassword bool
+	shortName     string
+	nameSign      fields.NameSign
 }
 
 // backlog has the records that were read, but not returned yet.
@@ -59,7 +66,7 @@ func readRecords(r reading, next entryReader) Reader {
 	var err error // ends the reading; the held records are still returned, unless there is a lack
 
 	return func() (Record, error) {
-		for size := 0; err == nil && mustReadAhead(&b, s.hasPasswords, r.models.IsGuessed); {
+		for size := 0; err == nil && mustReadAhead(&b, &s, r.models.IsGuessed); {
 			var e entry
 			e, err = next()
 			if err == nil && e.layout != nil {
@@ -92,13 +99,15 @@ func readRecords(r reading, next entryReader) Reader {
 				noteAbsences(r, s)
 				noteTypes(r, s.types)
 			case err == nil && !e.isSkipped:
-				b.held = append(b.held, heldRecord{Record: e.Record, layout: e.layout, omitsPassword: omitsPassword(r, &e)})
+				b.held = append(b.held, heldRecord{Record: e.Record, layout: e.layout, omitsPassword: omitsPassword(r, &e),
+					shortName: e.user.ShortName, nameSign: e.user.NameSign})
 			}
 		}
 		if len(b.held) == 0 || b.lack != nil {
 			return Record{}, err
 		}
 
+		settleName(r, s.halfLead, &b.held[0])
 		record := settleCredentials(r, s, &b.held[0])
 		dropFirst(&b)
 
@@ -107,15 +116,17 @@ func readRecords(r reading, next entryReader) Reader {
 }
 
 // mustReadAhead reports whether a backlog has no record that may be returned before more of the file is known.
-func mustReadAhead(b *backlog, hasPasswords, isModelGuessed bool) bool {
+func mustReadAhead(b *backlog, s *survey, isModelGuessed bool) bool {
 	if len(b.held) == 0 || b.lack != nil {
 		return true
 	}
 
-	awaitsPassword := b.held[0].omitsPassword && !hasPasswords && !b.isFull
+	awaitsPassword := b.held[0].omitsPassword && !s.hasPasswords && !b.isFull
+	isNameOpen := b.held[0].nameSign == fields.LikelyHalf || b.held[0].nameSign == fields.LikelyWhole
+	awaitsNames := isNameOpen && s.sampled < nameSample && !b.isFull
 	awaitsRival := isModelGuessed && !b.wasFull
 
-	return awaitsPassword || awaitsRival
+	return awaitsPassword || awaitsNames || awaitsRival
 }
 
 // dropFirst removes the first record of a backlog.
@@ -158,6 +169,23 @@ func omitsPassword(r reading, e *entry) bool {
 		slices.Contains(fields.Credentials(e.layout.System, r.Omit), systems.PasswordKey)
 }
 
+// settleName takes back the completion of a name that may be whole, if the file's other names are.
+func settleName(r reading, halfLead int, e *heldRecord) {
+	if e.shortName == "" || e.Invalid != nil {
+		return
+	}
+
+	isWhole := (e.nameSign == fields.LikelyHalf && halfLead < 0) || (e.nameSign == fields.LikelyWhole && halfLead <= 0)
+	if isWhole {
+		e.Text = members.With(e.Text, fields.Names[fields.Name], members.Quote(e.shortName))
+		note(r, "line %d: the name %.60q seems whole, so the value beside it is not added, nor to later ones like it; "+
+			"--map name=COLUMN+COLUMN joins two columns", e.Line, e.shortName)
+	} else {
+		note(r, "line %d: the name %.60q is completed from the first or last name beside it, as are later ones like it; "+
+			"--map name=COLUMN reads only one column", e.Line, e.shortName)
+	}
+}
+
 // settleCredentials decides what a missing password means. Systems leave out the field of one that was removed, but
 // also write exports without any. Only another account's password tells these cases apart.
 func settleCredentials(r reading, s survey, e *heldRecord) Record {
@@ -192,6 +220,16 @@ func addEntry(r reading, s *survey, e *entry) {
 	s.isNamed = s.isNamed || e.user.IsNamed || fields.IsPartial(e.layout, r.rules)
 	s.hasPasswords = s.hasPasswords || e.user.HasPassword
 	s.hasAddresses = s.hasAddresses || strings.Contains(e.user.Text[fields.Email], "@")
+
+	if s.sampled < nameSample {
+		s.sampled++
+		switch e.user.NameSign {
+		case fields.HalfName:
+			s.halfLead++
+		case fields.WholeName:
+			s.halfLead--
+		}
+	}
 }
 
 // findLack returns the reason for refusing a file, if no later record has more than those so far.

@@ -45,7 +45,10 @@ func otherMembers(user *Object, record []members.Member, l *Layout, rules Rules,
 		case user.uses[i] == taken || isMeta(member):
 			continue
 		case !rules.KeepOthers || l.System.OnlyHash:
-			if user.uses[i] == unused {
+			isPart := (i == l.parts.first || i == l.parts.last) && !l.System.OnlyHash
+			if user.uses[i] == unused && isPart {
+				user.NameParts = append(user.NameParts, member.Name)
+			} else if user.uses[i] == unused {
 				user.Ignored = append(user.Ignored, member.Name)
 			}
 			continue

@@ -12,9 +12,12 @@ import (
 
 // Further titles for the parts of a name, normalized. They only complete a name that was found under another title.
 var (
-	moreFirstNameTitles = []string{"first", "firstnames", "givennames", "forenames"}
+	moreFirstNameTitles = []string{"first", "firstnames", "givennames", "forenames", "firstnm"}
 	moreLastNameTitles  = []string{"lastnames", "surnames", "familienname", "zuname", "nomdefamille", "achternaam",
-		"apellido", "apellidos", "sobrenome", "cognome", "efternamn", "nazwisko"}
+		"apellido", "apellidos", "sobrenome", "cognome", "efternamn", "nazwisko", "фамилия", "lastnm", "familynm"}
+
+	// Beside "name", these may also be a last visit or a kind of account.
+	vagueLastNameTitles = []string{"last", "family"}
 
 	// Beside these first names, "name" is the usual title of the last name.
 	beforeNameTitles = []string{"vorname", "vornamen", "rufname", "prénom", "prenom", "voornaam"}
@@ -24,7 +27,21 @@ var (
 type nameParts struct {
 	first, last int
 	isLastName  bool // the titles say that the name is only the last name
+	isFirstName bool // or only the first name
+	isVague     bool // last has one of vagueLastNameTitles
 }
+
+// NameSign is what a record shows about a name that has a last name beside it.
+type NameSign uint8
+
+// One record cannot tell "Mary Ann" beside "Lee" from "Ann Lee" beside "Kim". Such a name is completed for the time
+// being, and the other names of its file decide.
+const (
+	WholeName   NameSign = iota + 1 // it has several words, and the last name is among them
+	HalfName                        // it is one word, and not the last name
+	LikelyHalf                      // it has several other words
+	LikelyWhole                     // likewise, and the other column may be no last name
+)
 
 var noParts = nameParts{first: -1, last: -1}
 
@@ -34,9 +51,7 @@ func findParts(keys []string, column int) nameParts {
 	lasts := slices.Concat(lastNameTitles, moreLastNameTitles)
 	own, parts := keys[column], noParts
 	isFirst, isLast := slices.Contains(firsts, own), slices.Contains(lasts, own)
-	if isFirst { // beside "name", it could be anything that was last
-		lasts = append(lasts, "last")
-	}
+	lasts = append(lasts, vagueLastNameTitles...)
 	if isLast {
 		firsts = append(firsts, Titles[Name])
 	}
@@ -45,7 +60,8 @@ func findParts(keys []string, column int) nameParts {
 		parts.first, parts.isLastName = found[0], isLast || slices.Contains(beforeNameTitles, keys[found[0]])
 	}
 	if found := findFirst(keys, lasts); found != nil && (own == Titles[Name] || isFirst) {
-		parts.last = found[0]
+		parts.last, parts.isFirstName = found[0], isFirst
+		parts.isVague = !isFirst && slices.Contains(vagueLastNameTitles, keys[found[0]])
 	}
 
 	return parts
@@ -65,6 +81,14 @@ func completeName(user *Object, record []members.Member, parts nameParts) (added
 	written := members.Text(user.Values[Name])
 	name := strings.TrimSpace(written)
 	first, last := textAt(parts.first), textAt(parts.last)
+	if parts.isVague && last != "" && !resemblesName(last, name) {
+		last = ""
+	}
+	hasLast := last != "" && (strings.HasSuffix(name, " "+last) || hasPart(name, last) ||
+		hasPart(withoutUmlauts.Replace(name), withoutUmlauts.Replace(last)))
+	if hasLast && countNames(name) > 1 {
+		user.NameSign = WholeName
+	}
 
 	whole := ""
 	switch hasBoth := first != "" && last != ""; {
@@ -74,8 +98,16 @@ func completeName(user *Object, record []members.Member, parts nameParts) (added
 	case hasBoth: // a whole name, or one that its user has chosen
 	case parts.isLastName && strings.HasSuffix(first, " "+name):
 		whole, added = first, []int{parts.first}
-	case last != "" && !strings.HasSuffix(name, " "+last) && !hasPart(name, last):
+	case last != "" && !hasLast:
 		whole, added = name+" "+last, []int{parts.last}
+		switch {
+		case parts.isFirstName, countNames(name) < 2:
+			user.NameSign = HalfName
+		case parts.isVague:
+			user.NameSign = LikelyWhole
+		default:
+			user.NameSign = LikelyHalf
+		}
 	case first != "" && !hasPart(name, first) && (parts.isLastName || countNames(name) < 2): // unlike Bob Lind, for Robert
 		whole, added = first+" "+name, []int{parts.first}
 	}
@@ -86,6 +118,19 @@ func completeName(user *Object, record []members.Member, parts nameParts) (added
 	}
 
 	return added
+}
+
+// withoutUmlauts spells a name as passports do.
+var withoutUmlauts = strings.NewReplacer(
+	"ä", "ae", "ö", "oe", "ü", "ue", "æ", "ae", "ø", "oe", "å", "aa", "ß", "ss",
+	"Ä", "Ae", "Ö", "Oe", "Ü", "Ue", "Æ", "Ae", "Ø", "Oe", "Å", "Aa")
+
+// resemblesName reports whether a text is written like a name beside it, and not like a date, a flag or a keyword.
+func resemblesName(text, name string) bool {
+	hasCapital := func(s string) bool { return strings.ContainsFunc(s, unicode.IsUpper) }
+
+	return strings.ContainsFunc(text, unicode.IsLetter) && !strings.ContainsAny(text, "0123456789@") &&
+		!members.IsYesOrNo([]byte(text)) && hasCapital(text) == hasCapital(name)
 }
 
 // findNestedParts is like findParts, for a name that is the member key of an object.

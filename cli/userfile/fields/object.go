@@ -28,12 +28,14 @@ type Object struct {
 	IsNamed    bool // the record has a name or an email that is not null
 	LacksGroup bool // the group is missing, null or empty, and the rules have none to fill in
 
-	ShortName   string   // the name as it is written, if other columns have completed it
+	ShortName   string // the name as it is written, if other columns have completed it
+	NameSign    NameSign
 	Foreign     string   // the record's id, if the user has a UUID in its place
 	BorrowsID   bool     // the record has no id, but that of another system
 	AssumesUTC  bool     // the time has no zone, and the rules give none
 	HasPassword bool     // of a system
 	Ignored     []string // the members that are left out unasked, except the meta
+	NameParts   []string // those that are left out, except for completing names
 	Omitted     []string // those that the rules leave out
 	Cleared     []string // the attributes that are left out because they are empty
 	Null        string   // a text that is kept, but looks like a database's NULL
