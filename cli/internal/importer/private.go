@@ -21,7 +21,10 @@ import (
 // An import publishes no secret. It makes the attribute private before it sends the first line that has one. If it
 // cannot, it stops at that line, unless the line would show readers nothing new, as in an export of the same cluster.
 
-var errNotPrivate = errors.New("cannot make attributes private")
+var (
+	errNotPrivate = errors.New("cannot make attributes private")
+	errExposed    = errors.New("has a secret")
+)
 
 // refusals has, by key, why an attribute stays public, or nil if it is private.
 type refusals map[string]error
@@ -191,8 +194,8 @@ func checkExposures(gateway httpapi.Client, lines []fileLine, flags Flags) error
 			given := members.At(line.Text, "attributes", e.key)
 			if !slices.Equal(given, members.At(user.Attributes, e.key)) {
 				key := strings.ReplaceAll(e.key, ",", `\,`) // these flags take lists
-				return fmt.Errorf("line %d has a secret in the attribute %.80q, which was not made private: %w, or leave "+
-					"it out with --omit %s, or let every reader see it with --public %s", line.Line, e.key, e.cause,
+				return fmt.Errorf("line %d %w in the attribute %.80q, which was not made private: %w, or leave "+
+					"it out with --omit %s, or let every reader see it with --public %s", line.Line, errExposed, e.key, e.cause,
 					shell.Word(key), shell.Word(key))
 			}
 		}

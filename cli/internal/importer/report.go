@@ -39,7 +39,7 @@ type tracker struct {
 
 	tally userfile.Tally // of the accounts that were not rejected
 
-	anyLines   bool // some batch had a line
+	anySent    bool // some line may have been written
 	reachedEOF bool
 	partial    error // why the input is not the whole list of users
 	failure    error // the first one, which ends the import
@@ -121,7 +121,7 @@ func collectResults(flags Flags, size int64, pool bulk.Pool[lineBatch], cancel f
 // finishBatch counts a batch, prints what needs attention in it, and saves its rejected lines.
 func finishBatch(before tracker, batch lineBatch, flags Flags, log io.Writer) tracker {
 	p, rejected := countBatch(before, batch, flags)
-	p.anyLines = p.anyLines || len(batch.lines) > 0
+	p.anySent = p.anySent || batch.isSent
 	p.reachedEOF = p.reachedEOF || batch.last
 	p.partial = cmp.Or(p.partial, batch.partial)
 
@@ -150,9 +150,11 @@ func isComplete(p tracker) bool { return p.reachedEOF && p.failure == nil }
 // resumeLine returns the --first with which an incomplete import goes on.
 func resumeLine(p tracker) int { return p.done.line + 1 }
 
-// isRefused reports whether an import has failed on its input before the first line.
+// isRefused reports whether an import has stopped at its input or its secrets before it sent a line.
 func isRefused(p tracker) bool {
-	return errors.Is(p.failure, errInput) && p.done.line == 0 && !p.anyLines
+	isStopped := errors.Is(p.failure, errInput) || errors.Is(p.failure, errNotPrivate) || errors.Is(p.failure, errExposed)
+
+	return isStopped && p.done.line == 0 && !p.anySent
 }
 
 // summarize returns the result of an import that began at start and has ended.

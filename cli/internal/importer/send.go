@@ -23,6 +23,7 @@ func startSenders(ctx context.Context, n int, gateway httpapi.Client, flags Flag
 			err = checkExposures(gateway, batch.lines, flags)
 		}
 
+		batch.isSent = err == nil && len(batch.lines) > 0
 		writer := gateway
 		for round := 0; err == nil; round++ {
 			if flags.DryRun {
