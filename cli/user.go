@@ -14,12 +14,15 @@ import (
 	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
+	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
 
 	"tandem/cli/internal/command"
+	"tandem/cli/userfile"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
+	"tandem/internal/ndjson"
 	"tandem/internal/proc"
 	"tandem/internal/shell"
 	"tandem/shard/attributes"
@@ -111,7 +114,41 @@ func (flags getFlags) Run(std command.Streams, user *userCommands, gateway httpa
 		return command.Exit(exitNotFound, fmt.Errorf("user %q no longer has the email %q", id, email))
 	}
 
+	private, err := privateKeysToList(gateway, user)
+	if err != nil {
+		return err
+	}
+	if len(private) > 0 {
+		return printWithKeys(std.Out, found, private)
+	}
+
 	return printUser(std.Out, user, found)
+}
+
+// privateKeysToList returns the keys that the output must list in meta.private, so that an import keeps them private.
+// A write asks first, so that it does not fail after it has been applied.
+func privateKeysToList(gateway httpapi.Client, user *userCommands) ([]string, error) {
+	if !user.Private || user.Output != "json" {
+		return nil, nil
+	}
+
+	keys, err := httpapi.PrivateKeys(gateway)
+	if err != nil {
+		return nil, requestFailure(err)
+	}
+
+	return keys, nil
+}
+
+// printWithKeys prints a user as JSON, with the result of privateKeysToList.
+func printWithKeys(out io.Writer, user httpapi.TaggedUser, private []string) error {
+	user.ETag = command.BareTag(user.ETag)
+	text, _ := json.Marshal(user) // it was decoded from valid JSON
+	users := []jsontext.Value{text}
+	userfile.AddPrivateKeys(users, private)
+	_, err := fmt.Fprintf(out, "%s\n", ndjson.Escape(users[0]))
+
+	return err
 }
 
 // findOnlyOwner returns the user that has an email. It fails unless there is exactly one.
@@ -158,6 +195,11 @@ func (flags createFlags) Run(std command.Streams, parsed *kong.Context, user *us
 	gateway httpapi.Client) error {
 	warnOfAttributes(parsed, flags.Attributes, std.Log)
 
+	private, err := privateKeysToList(gateway, user)
+	if err != nil {
+		return err
+	}
+
 	id := cmp.Or((*string)(flags.ID), new(uuid.NewString()))
 	created, err := httpapi.CreateUser(gateway, httpapi.Fields{ID: id, Name: (*string)(&flags.Name),
 		Email: (*string)(&flags.Email), Group: (*int64)(&flags.Group), Attributes: flags.Attributes.value()})
@@ -166,6 +208,9 @@ func (flags createFlags) Run(std command.Streams, parsed *kong.Context, user *us
 	}
 	if err != nil {
 		return requestFailure(err)
+	}
+	if len(private) > 0 {
+		return printWithKeys(std.Out, created, private)
 	}
 
 	return printUser(std.Out, user, created)
@@ -243,10 +288,18 @@ func (flags updateFlags) Run(std command.Streams, parsed *kong.Context, user *us
 		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: bulkUpdate, User: change})
 	}
 
+	private, err := privateKeysToList(gateway, user)
+	if err != nil {
+		return err
+	}
+
 	change.ID = (*string)(&flags.ID)
 	updated, err := httpapi.UpdateUser(gateway, change, string(flags.IfMatch))
 	if err != nil {
 		return requestFailure(err)
+	}
+	if len(private) > 0 {
+		return printWithKeys(std.Out, updated, private)
 	}
 
 	return printUser(std.Out, user, updated)

@@ -15,6 +15,7 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/ports"
+	"tandem/gateway/rest"
 )
 
 // runUser runs "tandem user" against a gateway, and returns its exit code, output and errors.
@@ -270,4 +271,45 @@ func TestTheLastAttributesWinWithAWarning(t *testing.T) {
 			t.Errorf("%s: exit code %d:\n%s%s", command, code, out, log)
 		}
 	}
+}
+
+func TestPrivateOutputTellsAnImportItsKeys(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+	routes := rest.Routes(r.service)
+	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		if q.URL.Path == api.PrivatePath { // the fake nodes cannot mark an attribute
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, `{"keys":["ssn"]}`)
+			return
+		}
+		routes.ServeHTTP(w, q)
+	}))
+	defer gateway.Close()
+
+	for _, line := range []string{`create a --name=n --email=e --group=1 --attributes={"ssn":"1"}`, "update a --name=m",
+		"get a", "get a --meta", "list", "list --meta"} {
+		code, out, log := runUser(gateway.URL, strings.Fields(line+" --private -o json")...)
+		if code != 0 || strings.Contains(out, `"updated"`) != strings.Contains(line, "--meta") {
+			t.Fatalf("%s: exit code %d\n%s%s", line, code, out, log)
+		}
+		if !strings.HasPrefix(line, "list") && !strings.Contains(out, `"attributes":{"ssn":"1"},"etag":"`) {
+			t.Errorf("%s lacks a member: %s", line, out)
+		}
+		r.expectImport(out, "--dry-run", "private for all users: ssn", "1 valid")
+	}
+	if _, out, _ := runUser(gateway.URL, "list", "-o", "json"); strings.Contains(out, "meta") {
+		t.Errorf("without --private: %s", out)
+	}
+}
+
+func TestAStopAtTheFirstSecretImportsNothing(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+	const header, secret = "id,name,email,group,Password Hash\n", "z,n,e,1,x\n"
+
+	if said := r.expectImport(header+secret, "--attributes", "nothing imported: line 2 has a secret"); strings.Contains(said, "--first") {
+		t.Error(said)
+	}
+	r.expectImport(header+"z,n,e,1,\n"+secret, "--attributes --on-conflict=replace", "resume with --first 3")
 }

@@ -89,9 +89,16 @@ func (flags listFlags) Run(std command.Streams, user *userCommands, gateway http
 			continue
 		}
 
+		private, err := privateKeysToList(gateway, user) // an attribute may become private between pages
+		if err != nil {
+			return err
+		}
+
 		page := ""
 		if user.Output == "json" {
-			page = string(userfile.ArrayPage(encodeUsers(users, columns), listed, at.left <= 0))
+			texts := encodeUsers(users, columns)
+			userfile.AddPrivateKeys(texts, private)
+			page = string(userfile.ArrayPage(texts, listed, at.left <= 0))
 		} else {
 			rows := userRows(users, columns, widths == nil)
 			widths = columnWidths(widths, rows)
