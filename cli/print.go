@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -14,6 +16,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/cli/progress"
+	"tandem/cli/userfile"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
 	"tandem/internal/ndjson"
@@ -23,13 +26,21 @@ import (
 // that one name of 16 KiB does not pad every other row.
 const maxAlignedWidth = 60
 
-// printUser prints a user and its ETag as a table or as JSON.
-func printUser(out io.Writer, flags *userCommands, user httpapi.TaggedUser) error {
+// printUser prints a user and its ETag as a table or as JSON. private is the result of privateKeysToList.
+func printUser(out io.Writer, flags *userCommands, user httpapi.TaggedUser, private []string) error {
 	user.ETag = command.BareTag(user.ETag)
 	if flags.Output == "json" {
-		encoder := json.NewEncoder(ndjson.Writer{To: out})
+		var text bytes.Buffer
+		encoder := json.NewEncoder(&text)
 		encoder.SetEscapeHTML(false)
-		return encoder.Encode(user)
+		if err := encoder.Encode(user); err != nil {
+			return err
+		}
+
+		users := []jsontext.Value{bytes.TrimSpace(text.Bytes())}
+		userfile.AddPrivateKeys(users, private)
+		_, err := fmt.Fprintf(out, "%s\n", ndjson.Escape(users[0]))
+		return err
 	}
 
 	const etagColumn = 4 // after the group

@@ -14,15 +14,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
-	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
 
 	"tandem/cli/internal/command"
-	"tandem/cli/userfile"
 	"tandem/client/httpapi"
 	"tandem/gateway/api"
-	"tandem/internal/ndjson"
 	"tandem/internal/proc"
 	"tandem/internal/shell"
 	"tandem/shard/attributes"
@@ -118,11 +115,8 @@ func (flags getFlags) Run(std command.Streams, user *userCommands, gateway httpa
 	if err != nil {
 		return err
 	}
-	if len(private) > 0 {
-		return printWithKeys(std.Out, found, private)
-	}
 
-	return printUser(std.Out, user, found)
+	return printUser(std.Out, user, found, private)
 }
 
 // privateKeysToList returns the keys that the output must list in meta.private, so that an import keeps them private.
@@ -138,17 +132,6 @@ func privateKeysToList(gateway httpapi.Client, user *userCommands) ([]string, er
 	}
 
 	return keys, nil
-}
-
-// printWithKeys prints a user as JSON, with the result of privateKeysToList.
-func printWithKeys(out io.Writer, user httpapi.TaggedUser, private []string) error {
-	user.ETag = command.BareTag(user.ETag)
-	text, _ := json.Marshal(user) // it was decoded from valid JSON
-	users := []jsontext.Value{text}
-	userfile.AddPrivateKeys(users, private)
-	_, err := fmt.Fprintf(out, "%s\n", ndjson.Escape(users[0]))
-
-	return err
 }
 
 // findOnlyOwner returns the user that has an email. It fails unless there is exactly one.
@@ -209,11 +192,8 @@ func (flags createFlags) Run(std command.Streams, parsed *kong.Context, user *us
 	if err != nil {
 		return requestFailure(err)
 	}
-	if len(private) > 0 {
-		return printWithKeys(std.Out, created, private)
-	}
 
-	return printUser(std.Out, user, created)
+	return printUser(std.Out, user, created, private)
 }
 
 // selectionFlags choose the users of an update or a delete.
@@ -298,11 +278,8 @@ func (flags updateFlags) Run(std command.Streams, parsed *kong.Context, user *us
 	if err != nil {
 		return requestFailure(err)
 	}
-	if len(private) > 0 {
-		return printWithKeys(std.Out, updated, private)
-	}
 
-	return printUser(std.Out, user, updated)
+	return printUser(std.Out, user, updated, private)
 }
 
 // deleteFlags are the flags of "tandem user delete".

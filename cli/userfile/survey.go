@@ -175,8 +175,9 @@ func settleName(r reading, halfLead int, e *heldRecord) {
 		return
 	}
 
-	isWhole := (e.nameSign == fields.LikelyHalf && halfLead < 0) || (e.nameSign == fields.LikelyWhole && halfLead <= 0)
-	if isWhole {
+	isOutvoted := e.nameSign == fields.LikelyHalf && halfLead < 0
+	lacksSupport := e.nameSign == fields.LikelyWhole && halfLead <= 0
+	if isOutvoted || lacksSupport {
 		e.Text = members.With(e.Text, fields.Names[fields.Name], members.Quote(e.shortName))
 		note(r, "line %d: the name %.60q seems whole, so the value beside it is not added, nor to later ones like it; "+
 			"--map name=COLUMN+COLUMN joins two columns", e.Line, e.shortName)

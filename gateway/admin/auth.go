@@ -12,7 +12,7 @@ import (
 const requireRetry = time.Second
 
 // RequireTokens has the cluster remember that this gateway takes tokens (rule R116). It does so once, so that an
-// administrator can end the requirement, and again after a recovery, which may have forgotten it. It runs for ever.
+// administrator can end the requirement, and again after a recovery, which may have forgotten it. It runs forever.
 func RequireTokens(cluster Cluster, log *slog.Logger) {
 	recorded := map[uint64]bool{} // by router.RecoveredIn
 	warned := false

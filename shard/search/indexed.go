@@ -174,12 +174,13 @@ func Proves(m *Matcher, field, value string) bool {
 		advance := s.Else
 		comparesKeys := !s.caseless && s.Op != Present && s.operator.test != nil
 
+		oneElementSuffices := s.members && s.Op != NotEqual
 		switch {
 		case s.Field != field || !comparesKeys:
 			return false
 		case testsSpelling(s.Op) && !bytes.Equal(key, s.key): // a key does not show the spelling
 			return false
-		case s.operator.test(s, key, "") && (!isElement || (s.members && s.Op != NotEqual)):
+		case s.operator.test(s, key, "") && (!isElement || oneElementSuffices):
 			advance = s.Then
 		case isElement: // that depends on the other elements
 			return false

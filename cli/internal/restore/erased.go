@@ -56,7 +56,8 @@ func withClusterErasures(ctx context.Context, j job) (backup.Plan, error) {
 const lastLook = 2 * time.Second
 
 // eraseAgain erases the users whom a run has brought back, because they were erased after it had read the erasures.
-// Such a user is newer than its erasure, and would pass for another one for ever. failure is what ended the run early.
+// Such a user is newer than its erasure, and would pass for a new user from then on.
+// failure is the error that ended the run early, if any.
 func eraseAgain(ctx context.Context, j job, failure error) error {
 	ctx = context.WithoutCancel(ctx)
 	reading := ctx

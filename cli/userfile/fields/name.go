@@ -84,8 +84,11 @@ func completeName(user *Object, record []members.Member, parts nameParts) (added
 	if parts.isVague && last != "" && !resemblesName(last, name) {
 		last = ""
 	}
-	hasLast := last != "" && (strings.HasSuffix(name, " "+last) || hasPart(name, last) ||
-		hasPart(withoutUmlauts.Replace(name), withoutUmlauts.Replace(last)))
+	hasLast := false
+	if last != "" {
+		hasLast = strings.HasSuffix(name, " "+last) || hasPart(name, last) ||
+			hasPart(withoutUmlauts.Replace(name), withoutUmlauts.Replace(last))
+	}
 	if hasLast && countNames(name) > 1 {
 		user.NameSign = WholeName
 	}
