@@ -42,8 +42,7 @@ func TestEachStateOfAnAggregatorIsReported(t *testing.T) {
 		}
 		w.Header().Set(api.PartitionHeader, partition)
 		w.Header().Set(api.IncarnationHeader, cluster.String())
-	}))
-	defer mock.Close()
+	})) // never closed, because the pool would go on probing whichever server got its port
 	defer close(partitions)
 
 	lines := make(logLines, 16)
@@ -85,8 +84,7 @@ func TestStaleAggregatorIsReportedAndStillAsked(t *testing.T) {
 			_ = json.NewEncoder(w).Encode(api.AggregatorReadiness{Checks: []api.CheckResult{
 				{Name: api.AggregatorFeedCheck, Reason: "no news"}, {Name: "snapshot", Reason: "full"}}})
 		}
-	}))
-	defer mock.Close()
+	})) // never closed, because the pool would go on probing whichever server got its port
 
 	pool := Start([]string{mock.Listener.Addr().String()}, func() [16]byte { return cluster }, certs.Source{},
 		prometheus.NewRegistry(), slog.New(slog.DiscardHandler))

@@ -68,8 +68,8 @@ func newAggregatorRig(t *testing.T, deadline time.Duration) *aggregatorRig {
 		w.WriteHeader(reply.status)
 		fmt.Fprint(w, map[string]string{"": staleAda, "include=meta": staleAdaWithMeta}[request.URL.RawQuery])
 	}))
-	t.Cleanup(mock.Close)
 
+	// The mock is never closed. A pool probes forever, and would reach the next test's server that got this port.
 	r.service.Aggregators = forward.Start([]string{mock.Listener.Addr().String()}, func() [16]byte { return cluster },
 		certs.Source{}, r.service.Metrics.Registry, r.service.Log)
 
