@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"tandem/aggregator/fold"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire"
 )
 

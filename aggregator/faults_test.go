@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"tandem/aggregator/fold"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/kafka"
 	"tandem/shard"
 	"tandem/shard/feed"

@@ -8,7 +8,7 @@ import (
 
 	"tandem/aggregator/fold"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // delivery is a batch of events, or the error with which the feed has broken.

@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"tandem/aggregator/fold"
-	"tandem/gateway/api"
 	"tandem/gateway/forward"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"

@@ -20,9 +20,9 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/forward"
 	"tandem/gateway/gatewaytest/ports"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire/certs"
 )

@@ -8,7 +8,7 @@ import (
 
 	"tandem/aggregator/fold"
 	"tandem/aggregator/snapshot"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

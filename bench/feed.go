@@ -16,7 +16,7 @@ import (
 	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // feedCommand is "bench feed": it measures the change feed on a cluster of its own.

@@ -12,7 +12,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

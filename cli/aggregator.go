@@ -8,7 +8,7 @@ import (
 
 	"tandem/aggregator"
 	"tandem/cli/internal/command"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 )
 

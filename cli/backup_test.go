@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"tandem/cli/backup/manifest"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 func TestIncrementalBackupRestoresEveryMoment(t *testing.T) {

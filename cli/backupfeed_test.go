@@ -19,7 +19,7 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
 )

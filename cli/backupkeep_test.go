@@ -14,8 +14,8 @@ import (
 
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
-	"tandem/gateway/api"
 	"tandem/gateway/rest"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

@@ -11,7 +11,7 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/scratch"
 	"tandem/shard"
 )

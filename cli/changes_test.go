@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/ports"
+	"tandem/internal/api"
 )
 
 func runChanges(url string, args ...string) (code int, out, log string) {

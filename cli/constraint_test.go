@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // withConstraint returns a cluster whose only constraint is on the attribute login.

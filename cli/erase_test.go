@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/rest"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

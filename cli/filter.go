@@ -12,7 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // soughtEmail is an email to search for. It cannot be set to "", so an unset shell variable does not select all users.

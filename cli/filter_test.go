@@ -16,7 +16,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli/internal/command"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -60,7 +60,7 @@ func TestEachParameterThatSelectsUsersHasAFlag(t *testing.T) {
 		hasFlag[name] = true
 		if api.ParameterOf(name).Kind == 0 {
 			t.Errorf("searchFlags.%s has the tag parameter:%q; correct it, or add a row to Parameters in "+
-				"gateway/api/parameters.go", field.Name, name)
+				"internal/api/parameters.go", field.Name, name)
 		}
 
 		var flags searchFlags

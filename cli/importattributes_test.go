@@ -11,7 +11,7 @@ import (
 	"github.com/go-json-experiment/json"
 
 	"tandem/cli/internal/command"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire"
 )
 

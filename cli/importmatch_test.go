@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/rest"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
 )

@@ -14,7 +14,7 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/internal/shell"
 	"tandem/shard"

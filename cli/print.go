@@ -18,7 +18,7 @@ import (
 	"tandem/cli/progress"
 	"tandem/cli/userfile"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/ndjson"
 )
 

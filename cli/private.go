@@ -15,7 +15,7 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 )
 

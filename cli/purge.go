@@ -14,7 +14,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard/space"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/cli/backup/manifest"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 func TestAmbiguousTimeIsRefused(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"testing"
 
 	"tandem/cli/backup/manifest"
-	"tandem/gateway/api"
 	"tandem/gateway/rest"
+	"tandem/internal/api"
 )
 
 // isWrite reports whether a request is a batch, other than the probe for the operation replace.

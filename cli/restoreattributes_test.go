@@ -17,8 +17,8 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
 	"tandem/gateway/rest"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
 )

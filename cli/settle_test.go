@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/rest"
+	"tandem/internal/api"
 )
 
 // A proxy holds back a command's first batch, and delivers it once the command has ended.

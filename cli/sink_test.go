@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // retentionWarning is a log that is closed by that warning.

@@ -13,7 +13,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/shard"
 )

@@ -19,7 +19,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/internal/shell"
 	"tandem/shard/attributes"

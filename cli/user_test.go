@@ -13,9 +13,9 @@ import (
 	"tandem/cli/internal/bulk"
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/ports"
 	"tandem/gateway/rest"
+	"tandem/internal/api"
 )
 
 // runUser runs "tandem user" against a gateway, and returns its exit code, output and errors.

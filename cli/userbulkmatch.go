@@ -17,7 +17,7 @@ import (
 	"tandem/cli/internal/filtercheck"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard/attributes"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"tandem/cli/internal/filtercheck"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard/attributes"
 )
 

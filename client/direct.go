@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/certs"

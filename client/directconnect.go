@@ -13,8 +13,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/router"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire/certs"
 )

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 )
 

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"tandem/gateway/router"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/wire/textapi"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // inProcess is a transport without a network, for tests in virtual time.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // Feed selects the changes that [Client.Changes] delivers. The zero value is a copy of all users.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/fieldtest"
 	"tandem/wire"
 )

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

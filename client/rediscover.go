@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 )
 
 const rediscoverEvery = time.Second

@@ -13,7 +13,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // User is a user's record. Name, Email and Attributes together may have 16 KiB.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/gateway/api"
 	"tandem/gateway/auth"
 	"tandem/gateway/forward"
 	"tandem/gateway/rest"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/shard"
 	"tandem/wire/certs"

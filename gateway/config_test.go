@@ -11,7 +11,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/wire/certs"
 )

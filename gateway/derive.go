@@ -6,8 +6,8 @@ import (
 
 	"tandem/gateway/auth"
 	"tandem/gateway/rest"
-	"tandem/gateway/router"
 	"tandem/internal/proc"
+	"tandem/internal/router"
 )
 
 // This file derives the configuration of each package from the settings.

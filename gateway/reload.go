@@ -9,9 +9,9 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/gateway/admission"
-	"tandem/gateway/api"
 	"tandem/gateway/auth"
 	"tandem/gateway/rest"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 )
 

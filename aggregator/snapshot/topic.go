@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tandem/aggregator/fold"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/kafka"
 	"tandem/wire"
 )

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/cli/dev"
 	"tandem/shard"
 )

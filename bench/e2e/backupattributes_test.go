@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // usersWithCreation returns each user's JSON and creation time, by id.

@@ -172,7 +172,7 @@ func libraryGoroutines() []string {
 	stacks := make([]byte, 8<<20)
 	all := strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n")
 	return slices.DeleteFunc(all, func(stack string) bool {
-		return !slices.ContainsFunc([]string{"tandem/client", "tandem/gateway/router", "tandem/wire",
+		return !slices.ContainsFunc([]string{"tandem/client", "tandem/internal/router", "tandem/wire",
 			"tandem/internal", "net/http."},
 			func(path string) bool { return strings.Contains(stack, "\n"+path) })
 	})

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/client"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // sourceCounter is a transport that counts the responses from each source. Only one goroutine may use it.

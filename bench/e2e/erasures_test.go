@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

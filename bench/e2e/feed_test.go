@@ -7,7 +7,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // A feed that starts with a copy of all users under load delivers every write once and in order, on one connection,

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 var nextLink = regexp.MustCompile(`<([^>]*)>; rel="next"`)

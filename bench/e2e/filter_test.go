@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // curlList fetches a page with curl. It returns the users, the total, and the query of the next page.

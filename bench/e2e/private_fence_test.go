@@ -16,7 +16,7 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/client"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/cli/dev"
 	"tandem/internal/kafka"
 )

@@ -18,7 +18,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/client"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // sqliteOracle reads users and statements, and prints the ids that each statement selects.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"tandem/bench/check"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/node/store"
 	"tandem/shard"
 )

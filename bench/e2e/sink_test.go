@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/kafka"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // putWhole creates or replaces a user, together with its private attributes.

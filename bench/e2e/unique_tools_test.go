@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 func TestToolsTreatEachElementAsAValue(t *testing.T) {

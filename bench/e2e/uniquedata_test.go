@@ -18,7 +18,7 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // startWithIndexes starts a new cluster with a value of --indexes.

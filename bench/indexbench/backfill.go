@@ -13,7 +13,7 @@ import (
 	"tandem/bench/report"
 	"tandem/bench/rig"
 	"tandem/bench/target"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

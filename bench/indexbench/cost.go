@@ -19,7 +19,7 @@ import (
 	"tandem/bench/report"
 	"tandem/bench/rig"
 	"tandem/bench/target"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 var errWrong = errors.New("wrong response")

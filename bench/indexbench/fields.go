@@ -22,7 +22,7 @@ import (
 	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/shard/space"
 )

@@ -18,7 +18,7 @@ import (
 	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/cli/dev"
 )
 

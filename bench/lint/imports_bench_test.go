@@ -28,22 +28,22 @@ var benchRows = map[string]row{
 
 	"bench/inspect/frametext": {imports: []string{"wire", "internal/ndjson"}},
 
-	"bench":          {imports: with(benchBase, "bench/...", "client/httpapi", "gateway/api", "shard/space")},
+	"bench":          {imports: with(benchBase, "bench/...", "client/httpapi", "internal/api", "shard/space")},
 	"bench/e2e":      {},
 	"bench/rig":      {imports: with(benchBase, "internal/scratch")},
 	"bench/workload": {imports: []string{"shard/attributes", "bench/callers/loop"}},
-	"bench/target": {imports: with(benchBase, "internal/textfile", "gateway/api", "client", "bench/rig",
+	"bench/target": {imports: with(benchBase, "internal/textfile", "internal/api", "client", "bench/rig",
 		"bench/workload", "client/httpapi")},
-	"bench/load":   {imports: with(benchBase, "gateway/api", "bench/rig", "bench/workload", "bench/target")},
+	"bench/load":   {imports: with(benchBase, "internal/api", "bench/rig", "bench/workload", "bench/target")},
 	"bench/check":  {imports: with(benchLoad, "shard/unique", "wire/textapi")},
 	"bench/fault":  {imports: with(benchLoad, "wire/textapi")},
 	"bench/report": {imports: with(benchLoad, "bench/check")},
 
-	"bench/indexbench": {imports: with(benchLoad, "bench/check", "bench/report", "gateway/api", "client/httpapi",
+	"bench/indexbench": {imports: with(benchLoad, "bench/check", "bench/report", "internal/api", "client/httpapi",
 		"shard/space")},
 	"bench/overload": {imports: with(benchLoad, "bench/callers/...", "bench/check", "bench/report")},
 	"bench/chaos": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "client/httpapi",
-		"gateway/api", "wire/textapi")},
-	"bench/soak": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "wire/textapi", "gateway/api",
+		"internal/api", "wire/textapi")},
+	"bench/soak": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "wire/textapi", "internal/api",
 		"client/httpapi", "shard/space")},
 }

@@ -22,7 +22,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/cli/dev"
 	"tandem/internal/proc"
 )

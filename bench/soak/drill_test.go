@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 func TestStoriesRepeatAndCoverEveryFault(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard/space"
 )
 

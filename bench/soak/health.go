@@ -16,7 +16,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/target"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/cli/dev"
 )
 

@@ -17,7 +17,7 @@ import (
 	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // query is a lookup or a search.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

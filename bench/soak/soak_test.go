@@ -19,7 +19,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/target"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/cli/dev"
 )
 

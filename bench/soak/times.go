@@ -9,7 +9,7 @@ import (
 
 	"tandem/bench/rig"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // metas are the ETags and times of users, by id.

@@ -8,7 +8,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/cli/dev"
 	"tandem/shard"
 	"tandem/wire/textapi"

@@ -16,7 +16,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/workload"
 	"tandem/client"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/cli/dev"
 )
 

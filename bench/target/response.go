@@ -12,7 +12,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // Sample records the outcome of one request. Times are relative to the start of the run.

@@ -7,7 +7,7 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // Census has the id and the fingerprint of each user that was read from a cluster, by shard of the backup. Most of it

@@ -11,7 +11,7 @@ import (
 
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire"
 )
 

@@ -3,7 +3,7 @@ package backup
 import (
 	"github.com/go-json-experiment/json"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard/attributes"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // User is a user to restore.

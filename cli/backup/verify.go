@@ -10,7 +10,7 @@ import (
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/kafka"
 )
 

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/kafka"
 )
 

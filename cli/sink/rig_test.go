@@ -18,8 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/ports"
+	"tandem/internal/api"
 	"tandem/internal/kafka"
 )
 

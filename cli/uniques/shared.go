@@ -3,7 +3,7 @@ package uniques
 import (
 	"slices"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

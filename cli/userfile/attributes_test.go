@@ -9,7 +9,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/members"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

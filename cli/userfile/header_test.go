@@ -10,7 +10,7 @@ import (
 	"github.com/xuri/excelize/v2"
 
 	"tandem/cli/userfile/merge"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 func TestUsersAboveASortedHeaderAreRead(t *testing.T) {

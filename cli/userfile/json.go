@@ -16,7 +16,7 @@ import (
 	"tandem/cli/userfile/internal/lists"
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/systems"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // maxLayouts bounds the memory for a file whose users have ever new members.

@@ -21,7 +21,7 @@ import (
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/merge"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/ndjson"
 )
 

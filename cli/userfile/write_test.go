@@ -14,7 +14,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // awkwardUsers returns users whose fields consist of text that file formats and spreadsheets treat specially.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // An index that is being built counts, and an outage must not be taken for a missing index.

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 )
 

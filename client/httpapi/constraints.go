@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

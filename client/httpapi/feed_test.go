@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/api"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard/index"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 func TestAnEarlierGatewayIsToldFromAWrongURL(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // transport sends each request with the token and the CAs that their files have at that moment, so that both can be

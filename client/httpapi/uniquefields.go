@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // UniqueFields returns the fields that have a unique constraint, verified or not. It needs only the read role, and

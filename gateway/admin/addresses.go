@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/internal/shell"
 	"tandem/shard"

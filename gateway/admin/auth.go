@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"tandem/gateway/router"
+	"tandem/internal/router"
 	"tandem/wire/textapi"
 )
 

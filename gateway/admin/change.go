@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire/textapi"
 )
 

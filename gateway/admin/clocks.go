@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire/textapi"
 )

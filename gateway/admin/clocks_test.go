@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire/textapi"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/shell"
 	"tandem/wire/textapi"
 )

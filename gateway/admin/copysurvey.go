@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"

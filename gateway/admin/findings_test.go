@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"tandem/cli"
-	"tandem/gateway/api"
 	"tandem/gateway/metrics"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/readiness"
 	"tandem/shard/space"

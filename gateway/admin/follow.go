@@ -8,9 +8,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/proc"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"

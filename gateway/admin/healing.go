@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire/textapi"
 )

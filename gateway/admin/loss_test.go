@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/wire/textapi"

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/capability"
 	"tandem/internal/shell"
 	"tandem/shard"

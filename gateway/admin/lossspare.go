@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/spare"
 )

@@ -9,11 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/forward"
 	"tandem/gateway/metrics"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/delays"
+	"tandem/internal/router"
 	"tandem/wire/certs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire/textapi"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard/space"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"

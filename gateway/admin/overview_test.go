@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/proc"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/readiness"
 	"tandem/wire/peer"

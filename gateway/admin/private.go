@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/space"
 	"tandem/wire/peer"

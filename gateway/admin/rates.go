@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
-	"tandem/gateway/api"
 	"tandem/gateway/metrics"
+	"tandem/internal/api"
 )
 
 // rateWindow is the period over which rates and latencies are measured.

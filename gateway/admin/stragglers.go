@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire/textapi"
 )

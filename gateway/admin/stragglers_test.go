@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/proc"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"

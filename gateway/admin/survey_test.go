@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire/peer"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 	"tandem/shard"
 )
 

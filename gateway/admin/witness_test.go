@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire/textapi"

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"tandem/gateway/metrics"
-	"tandem/gateway/router"
 	"tandem/internal/delays"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 )

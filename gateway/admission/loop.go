@@ -3,9 +3,9 @@ package admission
 import (
 	"time"
 
-	"tandem/gateway/router"
 	"tandem/internal/delays"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard/admit"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"tandem/aggregator/fold"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire/certs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard/space"
 )
 

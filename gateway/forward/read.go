@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // MetaQuery is the only query that an aggregator accepts. It adds the meta to a user.

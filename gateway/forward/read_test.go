@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire/certs"
 )
 

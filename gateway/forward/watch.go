@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire/certs"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/gateway/api"
 	"tandem/gateway/metrics"
+	"tandem/internal/api"
 )
 
 // builtinHeaders are the headers of the error responses that net/http sends without calling a handler. Such a response

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/metrics"
+	"tandem/internal/api"
 	"tandem/internal/host"
 )
 

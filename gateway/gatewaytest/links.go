@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 )
 
 // AwaitLinks polls until all connections to a node are up or, if up is false, until all are down.

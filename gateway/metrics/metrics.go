@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"tandem/gateway/router"
 	"tandem/internal/delays"
 	"tandem/internal/proc"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/readiness"
 	"tandem/wire/certs"

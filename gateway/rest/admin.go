@@ -2,8 +2,8 @@ package rest
 
 import (
 	"tandem/gateway/admin"
-	"tandem/gateway/api"
 	"tandem/gateway/forward"
+	"tandem/internal/api"
 	"tandem/shard/space"
 	"tandem/wire/textapi"
 )

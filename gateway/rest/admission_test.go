@@ -14,8 +14,8 @@ import (
 
 	"tandem/gateway/admission"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/forward"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 )
 

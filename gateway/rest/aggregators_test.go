@@ -11,9 +11,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/gateway/api"
 	"tandem/gateway/forward"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"

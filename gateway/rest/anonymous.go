@@ -6,9 +6,9 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/gateway/admin"
-	"tandem/gateway/api"
 	"tandem/gateway/auth"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 	"tandem/wire/textapi"
 )
 

@@ -14,10 +14,10 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/capability"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire"
 )

@@ -10,9 +10,9 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/gateway/admission"
-	"tandem/gateway/api"
 	"tandem/gateway/auth"
 	"tandem/gateway/front"
+	"tandem/internal/api"
 	"tandem/internal/host"
 )
 

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"tandem/gateway/admission"
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"

@@ -10,7 +10,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/ndjson"
 	"tandem/wire"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // byteOrderMark is what Windows programs write at the start of UTF-8. A JSON parser may ignore it (RFC 8259, section

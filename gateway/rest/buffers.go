@@ -9,11 +9,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/semaphore"
 
-	"tandem/gateway/api"
 	"tandem/gateway/front"
 	"tandem/gateway/metrics"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 )
 
 // The response to a list or a batch stays in memory until the client has read it, so it reserves its size from a budget

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 )
 

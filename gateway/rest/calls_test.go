@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"

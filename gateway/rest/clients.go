@@ -10,8 +10,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
-	"tandem/gateway/api"
 	"tandem/gateway/front"
+	"tandem/internal/api"
 )
 
 // maxRateEntries limits how many clients the rate limiter tracks. It evicts the least recently seen.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 func hasCode(body, code string) bool { return strings.Contains(body, `"code":"`+code+`"`) }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 const (

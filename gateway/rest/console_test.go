@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/front"
 	"tandem/gateway/gatewaytest"
+	"tandem/internal/api"
 )
 
 // TestConsoleIsSelfContained checks that all assets of the page are served, and that its policy forbids other origins.

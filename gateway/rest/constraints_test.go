@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/api"
 	"tandem/wire/textapi"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/julienschmidt/httprouter"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire"
 )

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // This file has the scenarios of TestTheExampleClients that need no write.

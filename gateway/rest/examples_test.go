@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // behindFlakyProxy puts the gateway behind a proxy that forces clients to retry. The proxy drops the first response to

@@ -15,9 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/feed"
 	"tandem/wire"

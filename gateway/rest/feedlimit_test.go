@@ -6,8 +6,8 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/auth"
+	"tandem/internal/api"
 )
 
 // freeFeeds returns how many feeds a new caller could open.

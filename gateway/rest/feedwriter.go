@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/front"
+	"tandem/internal/api"
 	"tandem/internal/ndjson"
 	"tandem/shard"
 	"tandem/shard/feed"

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/capability"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
+	"tandem/internal/api"
 )
 
 const bothPatchTypes = "application/merge-patch+json, application/json"

@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"tandem/gateway/admission"
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/readiness"
 )

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 	"tandem/wire/textapi"
 )
 

@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"tandem/gateway/admission"
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard/admit"
 	"tandem/wire"
 )

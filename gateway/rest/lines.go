@@ -7,8 +7,8 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/gateway/admission"
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/shard/unique"

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
+	"tandem/internal/api"
 	"tandem/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	strictjson "github.com/go-json-experiment/json"
 
 	"tandem/gateway/admin"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire/textapi"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
+	"tandem/internal/api"
 )
 
 // description is the part of page/openapi.yaml that these tests read directly.

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"tandem/gateway/admission"
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard/admit"
 	"tandem/wire"

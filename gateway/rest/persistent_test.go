@@ -7,7 +7,7 @@ import (
 
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/internal/router"
 	"tandem/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"tandem/gateway/admin"
-	"tandem/gateway/api"
 	"tandem/gateway/forward"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire/textapi"
 )

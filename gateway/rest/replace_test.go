@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 // replaceLine returns a batch line that replaces a user, with further members of the line.

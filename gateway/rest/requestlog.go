@@ -10,8 +10,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/gateway/router"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/wire"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
 )

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/auth"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire"
 )

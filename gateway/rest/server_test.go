@@ -14,12 +14,12 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"tandem/gateway/api"
 	"tandem/gateway/front"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
-	"tandem/gateway/router"
+	"tandem/internal/api"
+	"tandem/internal/router"
 	"tandem/wire"
 )
 

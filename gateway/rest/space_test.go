@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"tandem/gateway/admin"
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/api"
 	"tandem/wire/certs"
 	"tandem/wire/textapi"
 )

@@ -3,9 +3,9 @@ package rest
 import (
 	"time"
 
-	"tandem/gateway/api"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 )
 

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest"
-	"tandem/gateway/router"
+	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/shard"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/gateway/admin"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
-	"tandem/gateway/router"
 	"tandem/internal/host"
+	"tandem/internal/router"
 	"tandem/wire"
 )
 

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/internal/router"
 	"tandem/wire"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/gateway/router"
+	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire"
 )

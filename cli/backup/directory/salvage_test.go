@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tandem/cli/backup/manifest"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/wire"
 )
 

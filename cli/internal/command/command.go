@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/shard"
 )

@@ -11,7 +11,7 @@ import (
 	"tandem/cli/internal/bulk"
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/search"
 )

@@ -10,7 +10,7 @@ import (
 	"tandem/cli/userfile"
 	"tandem/cli/userfile/codec"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"

@@ -17,7 +17,7 @@ import (
 	"tandem/cli/userfile/merge"
 	"tandem/cli/userfile/systems"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard/attributes"
 )
 

@@ -19,7 +19,7 @@ import (
 	"tandem/cli/userfile"
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/ndjson"
 	"tandem/shard"
 )

@@ -11,7 +11,7 @@ import (
 	"tandem/cli/userfile"
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/merge"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 func TestMovedCellsAreToldFromEdits(t *testing.T) {

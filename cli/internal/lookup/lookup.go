@@ -13,7 +13,7 @@ import (
 
 	"tandem/cli/userfile/members"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/shard/unique"

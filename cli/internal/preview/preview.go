@@ -12,7 +12,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/progress"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard/attributes"
 )
 

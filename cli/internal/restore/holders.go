@@ -13,7 +13,7 @@ import (
 	"tandem/cli/progress"
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

@@ -16,7 +16,7 @@ import (
 	"tandem/cli/progress"
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/internal/shell"
 	"tandem/shard"

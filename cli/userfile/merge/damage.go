@@ -15,7 +15,7 @@ import (
 	"golang.org/x/text/encoding/traditionalchinese"
 
 	"tandem/cli/userfile/fields"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 var (

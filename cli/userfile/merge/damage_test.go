@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 )
 
 func TestDamageIsToldFromEdits(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/shell"
 	"tandem/shard/attributes"
 )

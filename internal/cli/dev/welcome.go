@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tandem/client/httpapi"
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/internal/shell"
 	"tandem/shard"

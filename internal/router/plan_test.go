@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/search"
 )

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"slices"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/search"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 )
 

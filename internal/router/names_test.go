@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/gatewaytest/ports"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire/peer"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"

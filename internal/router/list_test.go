@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
 )

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
 )

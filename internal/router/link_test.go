@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"

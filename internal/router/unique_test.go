@@ -11,8 +11,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/unique"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard/search"
 	"tandem/wire"

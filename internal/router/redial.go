@@ -5,7 +5,7 @@ import (
 	"net"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire/peer"

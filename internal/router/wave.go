@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard/unique"
 	"tandem/wire"

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"

@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/api"
 	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/shard"

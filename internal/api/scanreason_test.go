@@ -32,7 +32,7 @@ func TestALongScanReasonIsCutBetweenCharacters(t *testing.T) {
 }
 
 func TestEachScanCodeIsDescribed(t *testing.T) {
-	for _, file := range []string{"../../docs/queries.md", "../rest/page/openapi.yaml"} {
+	for _, file := range []string{"../../docs/queries.md", "../../gateway/rest/page/openapi.yaml"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

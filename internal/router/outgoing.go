@@ -3,7 +3,7 @@ package router
 import (
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/shard"

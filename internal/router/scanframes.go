@@ -1,7 +1,7 @@
 package router
 
 import (
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"

@@ -3,7 +3,7 @@ package router
 import (
 	"fmt"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
 )

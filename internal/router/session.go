@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"tandem/gateway/api"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard/admit"
 	"tandem/wire"

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"tandem/gateway/api"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
