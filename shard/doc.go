@@ -19,7 +19,6 @@
 //
 // The state machines of replication are in the subpackages replica, lease and views. What a single process decides
 // about itself is in space, diskhealth, walcheck, pipeline, readiness and admit. ARCHITECTURE.md lists the others.
-// deprecated.go keeps the released names of what has moved or was renamed; our own code does not use them.
 //
 // Each Step function of a subpackage takes a state and returns the next one. The two states share slices and maps, so
 // the old state must not be used again. That makes a step as cheap as a mutation.

@@ -1,6 +1,9 @@
 package shard
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestFitSuffix(t *testing.T) {
 	// The suffix follows LSN 5 of epoch 1. LSNs 6 and 7 are of epoch 1, and 8 to 10 of epoch 3. Epoch 4 wrote nothing.
@@ -31,6 +34,31 @@ func TestFitSuffix(t *testing.T) {
 		}
 		if got := FitSuffix(&Suffix{}, c.history, c.end); got != LogComplete {
 			t.Errorf("%s, and the witness has stored nothing: got %d, want LogComplete", c.name, got)
+		}
+	}
+}
+
+func TestSuffixesOverLimit(t *testing.T) {
+	suffixes := []Suffix{{Bytes: 30}, {}, {Bytes: 50}, {Bytes: 20}}
+	ages := []int64{200, 0, 100, 300}
+
+	for _, c := range []struct {
+		name                  string
+		maxBytes, purgeWithin int64
+		want                  []int
+	}{
+		{"exactly at both limits", 100, 600, nil},
+		{"one byte too many", 99, 0, []int{2}},
+		{"the longest is not enough", 49, 0, []int{0, 2}},
+		{"no space", 0, 0, []int{0, 2, 3}},
+		{"too old", 100, 598, []int{3}},
+		{"an old one makes room", 80, 598, []int{3}},
+		{"all but the empty one are too old", 100, 2, []int{0, 2, 3}},
+	} {
+		got := SuffixesOverLimit(suffixes, ages, c.maxBytes, c.purgeWithin)
+		slices.Sort(got)
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}
 }

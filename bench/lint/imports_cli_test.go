@@ -1,8 +1,8 @@
 package lint
 
 // cliWriter is what both an import and a restore may import.
-var cliWriter = []string{"wire", "internal/proc", "shard", "internal/api", "client/httpapi", "internal/...", "cli/progress",
-	"cli/uniques", "cli/internal/command", "cli/internal/bulk", "cli/internal/preview"}
+var cliWriter = []string{"wire", "internal/proc", "shard", "internal/api", "client/httpapi", "internal/shell",
+	"cli/progress", "cli/uniques", "cli/internal/command", "cli/internal/bulk", "cli/internal/preview"}
 
 // cliRows describes the client and the command line.
 var cliRows = map[string]row{
@@ -37,7 +37,7 @@ var cliRows = map[string]row{
 	"cli/internal/constraint": {tool: true, imports: []string{"shard", "internal/api", "client/httpapi", "cli/uniques",
 		"cli/internal/bulk"}},
 	"cli/internal/importer": {tool: true, imports: with(cliWriter, "internal/host", "shard/attributes", "cli/userfile/...",
-		"cli/internal/lookup")},
+		"cli/internal/lookup", "internal/ndjson", "internal/scratch")},
 	"cli/internal/restore": {tool: true, imports: with(cliWriter, "internal/textfile", "cli/backup/...", "cli/moment",
 		"cli/internal/constraint", "cli/userfile/systems")},
 	"cli/internal/filtercheck": {tool: true, imports: []string{"shard", "shard/attributes", "shard/search", "internal/api"}},
@@ -51,7 +51,7 @@ var cliRows = map[string]row{
 	"cli": {tool: true, imports: with(gatewayBase, "internal/api", "client/httpapi", "cli/userfile/...", "cli/moment",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
 		"shard/attributes", "aggregator", "internal/kafka", "cli/sink", "internal/cli/dev",
-		"internal/...", "cli/internal/...")},
+		"internal/ndjson", "internal/scratch", "internal/shell", "cli/internal/...")},
 	"internal/cli/dev": {tool: true, imports: []string{"shard", "internal/host", "internal/proc", "wire/textapi", "internal/api", "client/httpapi",
 		"shard/index", "shard/readiness", "internal/shell"}},
 	"cli/tandem": {tool: true, imports: []string{"cli"}},

@@ -24,7 +24,7 @@ var sharedRows = map[string]row{
 	"wire/peer":         {imports: []string{"wire", "internal/host", "wire/certs", "shard"}},
 
 	"shard": {pure: true, imports: []string{"internal/shell",
-		"shard/internal/base", "shard/space", "shard/readiness", "shard/diskhealth", "shard/walcheck"}},
+		"shard/internal/base", "shard/space", "shard/readiness"}},
 	"shard/admit": {pure: true},
 	"shard/index": {pure: true, imports: []string{"shard", "shard/attributes", "shard/search"}},
 	"shard/feed":  {pure: true, imports: []string{"shard"}},

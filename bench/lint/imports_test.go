@@ -122,18 +122,23 @@ func checkUnusedRows(packages []sourcePackage) []finding {
 	return found
 }
 
-// Every layer imports from internal, so its packages import only each other. The exception is internal/cli, the part
-// of the command line that bench shares. Only tools import that.
+// Every layer imports from internal, so its packages are leaves, which import only each other. The exceptions are the
+// API's types and the router, which clients share with the gateway, and internal/cli, the part of the command line that
+// bench shares. Only tools import that.
 func TestInternalPackagesAreLeaves(t *testing.T) {
 	const commands = "internal/cli"
+	isLeaf := func(name string) bool {
+		isException := name == "internal/api" || name == "internal/router" || isUnder(name, commands)
+		return strings.HasPrefix(name, "internal/") && name != "internal/..." && !isException
+	}
+
 	for name, r := range allRows() {
-		isLeaf := isUnder(name, "internal") && !isUnder(name, commands)
 		for _, imported := range r.imports {
-			if isLeaf && !isUnder(imported, "internal") {
+			if isLeaf(name) && !isLeaf(imported) {
 				t.Errorf("%s must be a leaf, but its row permits %s", name, imported)
 			}
 		}
-		if (isLeaf || !isTool(name)) && r.permits(modulePath+"/"+commands+"/dev") {
+		if (isLeaf(name) || !isTool(name)) && r.permits(modulePath+"/"+commands+"/dev") {
 			t.Errorf("%s must not import from %s, but its row permits that", name, commands)
 		}
 	}

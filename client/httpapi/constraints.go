@@ -19,6 +19,12 @@ const constraintPoll = 100 * time.Millisecond
 // ErrNoProgress means that the check or the drop of a constraint has stopped making progress.
 var ErrNoProgress = errors.New("makes no progress")
 
+// These let other modules name the results of the calls for indexes and constraints.
+type (
+	IndexChange      = api.IndexChange
+	ConstraintStatus = api.ConstraintStatus
+)
+
 // CreateConstraint makes a field unique, or repeats the check of a constraint that is not verified. Indexes lists the
 // constraints. Options follow the field, as in "email+ignore-case+per-group".
 func CreateConstraint(c Client, field string) (api.IndexChange, error) {
