@@ -54,15 +54,11 @@ func startService(t *testing.T, members []proc.Member, shards int) *Service {
 	log, m := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxConnections: 100, Deadline: ample}, m)
 	links := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 1, Deadline: ample, Try: ample,
-		SendTimeout: ample, Silence: ample}, members, layout, certs.Source{}, admission.ForRouter(gate),
-		metrics.ForRouter(m), log)
+		SendTimeout: ample, Silence: ample, DialTimeout: ample}, members, layout, certs.Source{},
+		admission.ForRouter(gate), metrics.ForRouter(m), log)
 	t.Cleanup(func() { router.Stop(links) })
 
-	// The queries of text ports get ample time too. The links must not: Stop would wait for their futile handshakes.
-	patient := *links
-	patient.Config.DialTimeout = ample
-
-	return Start(Service{Config: Config{UnreadMB: 64}, Router: &patient, Gate: gate, Metrics: m, Log: log,
+	return Start(Service{Config: Config{UnreadMB: 64}, Router: links, Gate: gate, Metrics: m, Log: log,
 		Monitor: &admin.Monitor{}})
 }
 
