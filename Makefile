@@ -138,11 +138,9 @@ deb: PACKAGES += dpkg-dev
 deb: deps build ## build a Debian package for this system's release, as bin/tandem_VERSION_ARCH.deb
 	@deploy/debian/build.sh
 
-# It accepts the environment variables of "bench cluster", also those that "tandem dev" itself ignores.
-run: FROM_ENV = $(TANDEM_BENCH_HTTP:%=--http=%) $(TANDEM_BENCH_PORT:%=--port=%) $(TANDEM_BENCH_NODES:%=--nodes=%) $(TANDEM_BENCH_DETACH:%=--detach=%)
 run: deps ## build what is needed, then run three nodes and a gateway locally; DATA=directory, ARGS=further flags of "tandem dev"
 	$(call build-programs,./gateway ./cli/tandem)
-	@exec bin/tandem dev --dir $(DATA) $(FROM_ENV) $(ARGS)
+	@exec bin/tandem dev --dir $(DATA) $(ARGS)
 
 bin/peers/syncdelay: bench/fault/syncdelay/syncdelay.c | deps
 	@mkdir -p $(@D)

@@ -12,7 +12,6 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/fault"
-	"tandem/bench/indexbench"
 	"tandem/bench/inspect"
 	"tandem/bench/overload"
 	"tandem/bench/soak"
@@ -31,19 +30,11 @@ type settings struct {
 	Overload   overload.Command     `cmd:"" help:"Measure successful requests per second at several connection counts, then latency and recovery under twice the peak rate."`
 	Upgrade    chaos.UpgradeCommand `cmd:"" help:"Start a cluster, upgrade it under load one process at a time, and check its responses."`
 	Resize     chaos.ResizeCommand  `cmd:"" help:"Start a cluster, add, drain and replace nodes under load, and check its responses."`
-	Feed       feedCommand          `cmd:"" help:"Start a cluster and measure its change feed: delivery latency, keeping up with writes, and the cost of a slow consumer."`
 	Backup     backupCommand        `cmd:"" help:"Start and fill a cluster, then measure a backup and a restore under load."`
-	Index      indexbench.Commands  `cmd:"" help:"Measure the indexes: their backfill, their queries, and how much they slow down writes."`
-	Attributes attributesCommand    `cmd:"" help:"Compare the rate of updating one among 1 KiB of attributes with that of updating a 1 KiB name."`
-	Private    privateCommand       `cmd:"" help:"Compare the rate of reads with and without private attributes."`
-	Search     searchCommand        `cmd:"" help:"Fill a cluster, and measure a search of all users: against an export, in memory, and beside other requests."`
 	Verify     verifyCommand        `cmd:"" help:"Compare the digests of both replicas of every shard, and their indexes with their users."`
 	Space      spaceCommand         `cmd:"" help:"Measure disk usage relative to the size of the users' JSON."`
 	Micro      microCommand         `cmd:"" help:"Count the nodes that each operation touches, in clusters of several sizes."`
-	Cluster    clusterCommand       `cmd:"" help:"Start a cluster on this machine; Ctrl-C stops it."`
-	Stop       stopCommand          `cmd:"" help:"Stop a cluster that was started with --detach."`
 	Fill       fillCommand          `cmd:"" help:"Create users through REST."`
-	Pages      pagesCommand         `cmd:"" help:"Measure the latency of listing users, at offset 0 and near the end."`
 	Wire       inspect.Commands     `cmd:"" help:"Inspect the traffic between processes, and send requests to nodes."`
 	Version    kong.VersionFlag     `help:"Print the version and exit." env:"-"`
 	Guard      dev.GuardCommand     `cmd:"" hidden:"" help:"Stop a cluster when the bench process that runs it has exited."`

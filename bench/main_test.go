@@ -56,10 +56,9 @@ func TestErrorsIncludeTheProblemDetail(t *testing.T) {
 	defer server.Close()
 	c := target.NewClient(target.Service{URL: server.URL}, 1, true, time.Second, time.Now())
 	defer c.Close()
-	_, pageErr := getPage(t.Context(), c, server.URL)
 	_, _, listErr := target.FetchPage(t.Context(), c, server.URL)
 	_, countErr := load.AwaitCount(t.Context(), c, time.Now())
-	for what, err := range map[string]error{"a page": pageErr, "a list": listErr, "a count": countErr} {
+	for what, err := range map[string]error{"a list": listErr, "a count": countErr} {
 		if err == nil || !strings.Contains(err.Error(), "503") || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: got error %v, want it to contain the status and the detail", what, err)
 		}

@@ -85,8 +85,7 @@ func (flags devFlags) Run(std command.Streams) error {
 				devSummary{Gateway: "http://" + p.HTTP, Nodes: p.Addrs, Dir: p.Dir})
 		}
 		err = dev.Run(ctx, dev.Settings{Flags: flags.Flags, Dir: dir, HTTP: flags.HTTP, Nodes: flags.Nodes,
-			Port: flags.Port, Detach: flags.Detach, DefaultIndexes: "email",
-			Text: command.TextOutput(std, flags.SummaryFlags), Ready: ready})
+			Port: flags.Port, Detach: flags.Detach, Text: command.TextOutput(std, flags.SummaryFlags), Ready: ready})
 	}
 	if err != nil {
 		dev.Warn("%v\n", err) // unlike the printing of a command.ExitError, this cannot block

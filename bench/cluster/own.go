@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"tandem/internal/cli/dev"
-	"tandem/internal/shell"
 )
 
 // OwnSettings configures a disposable cluster.
@@ -152,8 +151,8 @@ func resetDir(dir string, keep bool) error {
 			dev.ErrPlan, dir)
 	}
 	if running := dev.Running(dir); len(running) > 0 {
-		return fmt.Errorf("%w: a cluster is running in %s (%s, pid %d); stop it with %s stop --dir %s", dev.ErrPlan, dir,
-			running[0].Name, running[0].PID, dev.TypedBench(), shell.Word(dir))
+		return fmt.Errorf("%w: a cluster is running in %s (%s, pid %d); stop it with %s", dev.ErrPlan, dir,
+			running[0].Name, running[0].PID, dev.StopHint(dir))
 	}
 
 	if keep && len(entries) > 0 {

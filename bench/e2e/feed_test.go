@@ -1,10 +1,14 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
+	"net/http"
 	"testing"
 	"time"
 
+	"tandem/bench/load"
+	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
 	"tandem/internal/api"
@@ -18,8 +22,8 @@ func TestFeedThroughANodeKill(t *testing.T) {
 	gateway, err := httpapi.New(httpapi.Flags{Gateway: "http://" + c.plan.HTTP}, 0)
 	succeed(t, err)
 
-	load := startLoad(c, 0, 4)
-	load.more(t, 300)
+	writers := startLoad(c, 0, 4)
+	writers.more(t, 300)
 
 	users := map[string]workload.User{}
 	until, ended := make(chan time.Time, 1), make(chan struct{})
@@ -64,12 +68,12 @@ func TestFeedThroughANodeKill(t *testing.T) {
 		}
 	}()
 
-	load.more(t, 200)
+	writers.more(t, 200)
 	c.kill(1)
-	load.more(t, 200)
+	writers.more(t, 200)
 	c.start(1)
-	load.more(t, 200)
-	records := load.finish(t)
+	writers.more(t, 200)
+	records := writers.finish(t)
 	c.settle()
 
 	until <- time.Now()
@@ -84,4 +88,46 @@ func TestFeedThroughANodeKill(t *testing.T) {
 		records[i].maybe = []workload.User{users[r.id]}
 	}
 	c.verify(t, records)
+}
+
+func TestFeedDeliversBatchesBesideAStalledConsumer(t *testing.T) {
+	t.Parallel()
+	const users = 2000
+	service := target.Service{URL: "http://" + startTest(t, 3).plan.HTTP}
+	gateway, err := httpapi.New(httpapi.Flags{Gateway: service.URL}, 0)
+	succeed(t, err)
+
+	stalled, err := http.Get(service.URL + api.FeedPath + "?follow=true")
+	succeed(t, err)
+	defer stalled.Body.Close()
+	if stalled.StatusCode != http.StatusOK {
+		t.Fatalf("the stalled consumer got %s", stalled.Status)
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+	defer cancel()
+	creates := map[string]int{}
+	var end time.Time
+
+	for batch, err := range httpapi.Follow(ctx, []httpapi.Client{gateway}, httpapi.FeedQuery{Since: "now", Follow: true}) {
+		succeed(t, cmp.Or(err, batch.Broken))
+		if batch.First {
+			succeed(t, load.Fill(ctx, service, load.FillSettings{Seed: 1, Count: users}))
+			end = time.Now()
+		}
+		for _, line := range batch.Lines {
+			if line.Op == api.OpCreate {
+				creates[line.User.ID]++
+			}
+		}
+		if batch.Checkpoint.CaughtUp && batch.Checkpoint.Time.After(end) {
+			break
+		}
+	}
+
+	for i := range uint64(users) {
+		if id := workload.MakeUser(1, i).ID; creates[id] != 1 {
+			t.Fatalf("got %d creates of %s, want 1", creates[id], id)
+		}
+	}
 }

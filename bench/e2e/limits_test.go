@@ -44,10 +44,7 @@ func TestProxyInEnvironmentIsIgnored(t *testing.T) {
 	defer proxy.Close()
 	target := strings.Replace(startSlowServer(t, 0), "127.0.0.1", "0.0.0.0", 1)
 	t.Setenv("HTTP_PROXY", proxy.URL)
-	for _, args := range [][]string{{"fill", "--users", "100"}, {"pages", "--samples", "3"}} {
-		code, out := runBench(t, append(args, "--target", target)...)
-		if code != check.ExitPass && !strings.Contains(out, "paging by cursor ended") {
-			t.Errorf("%v: got exit code %d, want the target to be reached directly: %s", args, code, out)
-		}
+	if code, out := runBench(t, "fill", "--users", "100", "--target", target); code != check.ExitPass {
+		t.Errorf("got exit code %d, want the target to be reached directly: %s", code, out)
 	}
 }

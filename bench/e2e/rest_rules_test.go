@@ -157,9 +157,6 @@ func (c *testCluster) behindAPrefix(t *testing.T) {
 	if why := load.VerifyList(t.Context(), there, users, c.count()-uint64(len(users))); why != "" {
 		t.Error("behind a prefix:", why)
 	}
-	if code, out := runBench(t, "pages", "--target", baseURL, "--samples", "60", "--limit", "10"); code != check.ExitPass {
-		t.Errorf("bench pages: got exit code %d, want ExitPass: %s", code, out)
-	}
 	for _, path := range []string{"/api/user", "/api/user/"} {
 		nameless := strings.NewReader(`{"name":"n","email":"e","group":1}`)
 		response, err := http.Post(baseURL+path, "application/json", nameless)

@@ -180,8 +180,8 @@ func TestNoProcessOutlivesBench(t *testing.T) {
 	chaos := bench("chaos", "--bin", binaries, "--out", "ROOT", "--records", "50")
 	cluster := func(root string) []string {
 		port := freePorts(t, 4)
-		return bench("cluster", "--bin", binaries, "--dir", "ROOT/c", "--http",
-			net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), "--port", strconv.Itoa(port+1))(root)
+		return []string{filepath.Join(binaries, "tandem"), "dev", "--dir", root + "/c", "--http",
+			net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), "--port", strconv.Itoa(port + 1)}
 	}
 	space := bench("space", "--bin", binaries, "--dir", "ROOT/s", "--users", "100000000")
 	micro := bench("micro", "--bin", binaries, "--nodes", "3", "--operations", "100000")
@@ -195,8 +195,8 @@ func TestNoProcessOutlivesBench(t *testing.T) {
 		"run, Ctrl-C twice": {run, []syscall.Signal{syscall.SIGINT, syscall.SIGINT}, check.ExitUsage},
 		"chaos, hangup":     {chaos, []syscall.Signal{syscall.SIGHUP, syscall.SIGHUP}, check.ExitUsage},
 		"chaos, killed":     {chaos, []syscall.Signal{syscall.SIGKILL}, -1},
-		"cluster, hangup":   {cluster, []syscall.Signal{syscall.SIGHUP}, check.ExitPass},
-		"cluster, killed":   {cluster, []syscall.Signal{syscall.SIGKILL}, -1},
+		"tandem dev, hangup":   {cluster, []syscall.Signal{syscall.SIGHUP}, check.ExitPass},
+		"tandem dev, killed":   {cluster, []syscall.Signal{syscall.SIGKILL}, -1},
 		"space, hangup":     {space, []syscall.Signal{syscall.SIGHUP}, check.ExitUsage},
 		"micro, hangup":     {micro, []syscall.Signal{syscall.SIGHUP}, check.ExitUsage},
 	} {
@@ -300,7 +300,6 @@ func TestCommandsWithoutAClusterStopOnASignal(t *testing.T) {
 	succeed(t, os.WriteFile(filepath.Join(data, "db-0", "file"), nil, 0o644))
 	for name, args := range map[string][]string{ // each command has its own URL path
 		"fill":   {"fill", "--target", server.URL + "/fill", "--users", "100"},
-		"pages":  {"pages", "--target", server.URL + "/pages", "--samples", "1000000"},
 		"space":  {"space", "--target", server.URL + "/space", "--dir", data},
 		"verify": {"verify", "--nodes", "a=" + node + ",b=" + node, "--wait", "1h"},
 	} {

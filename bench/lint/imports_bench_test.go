@@ -8,7 +8,7 @@ var benchLoad = with(benchBase, "bench/rig", "bench/workload", "bench/target", "
 
 var benchRows = map[string]row{
 	"bench/cluster": {imports: []string{"shard", "wire", "internal/host", "internal/proc", "wire/textapi", "internal/cli/dev",
-		"internal/shell", "node/wal/format"}},
+		"node/wal/format"}},
 	"bench/httpload": {imports: []string{"bench/internal/httpresponse"}},
 	"bench/inspect": {imports: with(programBase, "shard", "internal/cli/dev", "bench/cluster", "bench/inspect/frametext",
 		"internal/shell")},
@@ -39,8 +39,6 @@ var benchRows = map[string]row{
 	"bench/fault":  {imports: with(benchLoad, "wire/textapi")},
 	"bench/report": {imports: with(benchLoad, "bench/check")},
 
-	"bench/indexbench": {imports: with(benchLoad, "bench/check", "bench/report", "internal/api", "client/httpapi",
-		"shard/space")},
 	"bench/overload": {imports: with(benchLoad, "bench/callers/...", "bench/check", "bench/report")},
 	"bench/chaos": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "client/httpapi",
 		"internal/api", "wire/textapi")},

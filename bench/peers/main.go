@@ -200,7 +200,7 @@ func loadsOf(f flags) []measure.Load {
 
 // versionOf returns the version that Tandem or PostgreSQL prints, or that of a peer's module.
 func versionOf(s system.System) (string, error) {
-	if program := filepath.Base(s.Binary); program == "bench" || program == "postgres" {
+	if program := filepath.Base(s.Binary); program == "tandem" || program == "postgres" {
 		out, err := exec.Command(s.Binary, "--version").Output()
 		return strings.TrimPrefix(strings.TrimSpace(string(out)), program+" "), err
 	}

@@ -130,6 +130,17 @@ func TestLinks(t *testing.T) {
 	}
 }
 
+func TestWalkContinuesWithAnotherLimit(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/4)
+	r.store.Fill(300)
+	_, links, _ := r.page("/api/user?after=&limit=100")
+	ids, _, _ := r.page(strings.Replace(links["next"], "limit=100", "limit=7", 1))
+	if want := r.everyone()[100:107]; !slices.Equal(ids, want) {
+		t.Errorf("the walk goes on with %v, expected %v", ids, want)
+	}
+}
+
 // TestWalkContinuesAfterDeletedUser checks that a cursor marks a position, which outlives its user.
 func TestWalkContinuesAfterDeletedUser(t *testing.T) {
 	t.Parallel()

@@ -66,7 +66,7 @@ func commandLine(c Command) []string {
 }
 
 // Launch starts a child, which the kernel kills if this process dies. The child gets its own session, like the
-// processes of "bench cluster". Linux may share CPU time among sessions before processes, so the comparison is fair
+// processes of "tandem dev". Linux may share CPU time among sessions before processes, so the comparison is fair
 // only if all systems use sessions alike.
 func Launch(c Command) (Process, error) {
 	log, err := os.Create(c.Log)

@@ -30,7 +30,7 @@ func TestAwaitReportsAnExit(t *testing.T) {
 // echo stands in for the slow disk's program. It exits at once, so the error has its arguments.
 func TestServersStartOnTheSlowDisk(t *testing.T) {
 	for want, s := range map[string]System{
-		"\n2ms bin/bench cluster":            Tandem("bin"),
+		"\n2ms bin/tandem dev":               Tandem("bin"),
 		"\n--only-syncs 2ms bin/etcd":        Etcd("bin"),
 		"\n--only-syncs 2ms bin/nats-server": NATS("bin"),
 	} {

@@ -22,7 +22,7 @@ const tandemShards = 24
 
 // Tandem returns Tandem with its default settings, using the binaries in the directory bin.
 func Tandem(bin string) System {
-	return System{Name: "tandem", Binary: filepath.Join(bin, "bench"), Start: startTandem, UniqueEmails: true}
+	return System{Name: "tandem", Binary: filepath.Join(bin, "tandem"), Start: startTandem, UniqueEmails: true}
 }
 
 // DirectTandem is Tandem, called through its Go client without the gateway. peersBin has the program that does so.
@@ -61,15 +61,16 @@ type replica struct {
 	InSync bool
 }
 
-// startTandem runs "bench cluster" in the foreground. That command's guard process then stops the cluster even if this
+// startTandem runs "tandem dev" in the foreground. That command's guard process then stops the cluster even if this
 // process is killed.
 func startTandem(ctx context.Context, binary string, at Site) (Cluster, []Process, error) {
-	argv := []string{binary, "cluster", "--dir", at.Dir, "--restart", "0", "--shards", strconv.Itoa(tandemShards),
-		"--port", strconv.Itoa(at.Port), "--http", at.Addr(Nodes)}
+	indexes := ""
 	if at.UniqueEmails {
-		argv = append(argv, "--indexes", "email:unique")
+		indexes = "email:unique"
 	}
-	supervisor, err := Launch(Command{Argv: argv, Log: filepath.Join(at.Dir, "bench.txt"), Stop: syscall.SIGINT,
+	argv := []string{binary, "dev", "--dir", at.Dir, "--restart", "0", "--shards", strconv.Itoa(tandemShards),
+		"--port", strconv.Itoa(at.Port), "--http", at.Addr(Nodes), "--indexes=" + indexes}
+	supervisor, err := Launch(Command{Argv: argv, Log: filepath.Join(at.Dir, "dev.txt"), Stop: syscall.SIGINT,
 		Disk: at.Disk, DSync: true})
 	if err != nil {
 		return nil, nil, err
@@ -98,8 +99,8 @@ func startTandem(ctx context.Context, binary string, at Site) (Cluster, []Proces
 // checkTandemReady returns nil if the gateway is healthy, and each node leads its share of the shards with in-sync
 // backups.
 func checkTandemReady(ctx context.Context, at Site) error {
-	// "bench cluster" prints the URL once the protocol version is active and the constraints are verified.
-	if log, _ := os.ReadFile(filepath.Join(at.Dir, "bench.txt")); !strings.Contains(string(log), "/api/user/") {
+	// "tandem dev" prints the URL once the protocol version is active and the constraints are verified.
+	if log, _ := os.ReadFile(filepath.Join(at.Dir, "dev.txt")); !strings.Contains(string(log), "/api/user/") {
 		return fmt.Errorf("it is still starting: %s", log)
 	}
 

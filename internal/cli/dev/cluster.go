@@ -33,7 +33,7 @@ const StopGrace = 15 * time.Second
 func Start(ctx context.Context, p Plan) ([]Process, error) {
 	if old := Running(p.Dir); len(old) > 0 {
 		return nil, fmt.Errorf("%w: %s from an earlier start is still running (stop it with %s)",
-			ErrPlan, old[0].Name, stopHint(p.Dir))
+			ErrPlan, old[0].Name, StopHint(p.Dir))
 	}
 
 	names := ProcessNames(p)

@@ -95,12 +95,9 @@ func supervisorOf(processes []Child) int {
 			continue
 		}
 
-		// An orphan has a parent too, which must not be signalled. The marks of earlier releases name no supervisor, but
-		// it was always bench.
+		// An orphan has a parent too, which must not be signalled.
 		parent, _ := strconv.Atoi(fields[1])
-		name, _ := os.ReadFile("/proc/" + fields[1] + "/comm")
-		isSupervisor := strings.HasPrefix(markOf(child.PID), markPrefix(parent)) ||
-			slices.Contains([]string{"bench\n", "tandem-bench\n"}, string(name))
+		isSupervisor := strings.HasPrefix(markOf(child.PID), markPrefix(parent))
 		if isSupervisor && parent != os.Getpid() {
 			return parent
 		}

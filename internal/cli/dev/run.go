@@ -23,7 +23,10 @@ var ErrSettings = errors.New("bad settings")
 // maxRestart limits --restart. A larger value is most likely a typo.
 const maxRestart = 24 * time.Hour
 
-// Flags are the flags that "tandem dev" and "bench cluster" share, with the same environment variables.
+// defaultIndexes applies without --indexes. Unlike that flag, it causes no note if the cluster exists already.
+const defaultIndexes = "email"
+
+// Flags are the flags of "tandem dev" that Run takes as they are.
 type Flags struct {
 	Indexes        *string       `help:"Indexes that a new cluster starts with, comma-separated: email, group, name, created, updated, attributes.KEY, attributes.KEY.KEY, email:unique or attributes.KEY:unique. Options go before the colon: attributes.KEY+each+ignore-case+per-group:unique." placeholder:"NAMES" env:"TANDEM_BENCH_INDEXES"`
 	Shards         int           `help:"Number of shards that the cluster is created with. Give the same number at every start." default:"24" env:"TANDEM_BENCH_SHARDS"`
@@ -41,9 +44,6 @@ type Settings struct {
 	Dir, HTTP   string
 	Nodes, Port int
 	Detach      bool
-
-	// DefaultIndexes applies if Flags.Indexes is nil. Unlike that flag, it causes no note if the cluster exists already.
-	DefaultIndexes string
 
 	Text  io.Writer  // receives the messages for people
 	Ready func(Plan) // if set, it is called once the cluster serves
@@ -111,7 +111,7 @@ func planOf(set Settings) (Plan, error) {
 	}
 
 	plan, err := Settle(Plan{Dir: set.Dir, Bin: set.Bin, HTTP: set.HTTP, Nodes: set.Nodes, Port: set.Port,
-		MetricsPort: set.MetricsPort, Shards: set.Shards, Indexes: *cmp.Or(set.Indexes, &set.DefaultIndexes)})
+		MetricsPort: set.MetricsPort, Shards: set.Shards, Indexes: *cmp.Or(set.Indexes, new(defaultIndexes))})
 	if err != nil {
 		return Plan{}, err
 	}

@@ -16,20 +16,9 @@ import (
 	"tandem/shard/index"
 )
 
-// TypedBench returns what a user types to run the bench in this program's directory.
-func TypedBench() string {
-	own, _ := proc.OwnDir() // on failure, commands are shown without a directory
-	return shell.Word(proc.Typed(proc.Binary(own, "bench")))
-}
-
-// stopHint returns the command that stops the cluster in dir. If this process was started by "tandem dev", the hint
-// uses that command, because its users may not know bench.
-func stopHint(dir string) string {
+// StopHint returns the command that stops the cluster in dir.
+func StopHint(dir string) string {
 	own, _ := proc.OwnDir() // on failure, the command is shown without a directory
-	if strings.HasSuffix(proc.Program(), "bench") {
-		return shell.Word(proc.Typed(proc.Binary(own, "bench"))) + " stop --dir " + shell.Word(dir)
-	}
-
 	return shell.Word(proc.Typed(filepath.Join(own, "tandem"))) + " dev --stop --dir " + shell.Word(dir)
 }
 
@@ -64,7 +53,7 @@ func welcome(p Plan, detached bool, restart time.Duration) string {
 
 	switch {
 	case detached:
-		fmt.Fprintf(&b, "The cluster keeps running in the background. To stop it: %s\n", stopHint(p.Dir))
+		fmt.Fprintf(&b, "The cluster keeps running in the background. To stop it: %s\n", StopHint(p.Dir))
 	case restart > 0:
 		fmt.Fprintf(&b, "A killed node is restarted after %v. Ctrl-C stops all processes.\n", restart)
 	default:

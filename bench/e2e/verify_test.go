@@ -95,39 +95,3 @@ func TestVerifyComparesAttributesAndTimes(t *testing.T) {
 		})
 	}
 }
-
-// TestBenchIndex checks the responses and the report, not the latencies, which depend on the machine.
-func TestBenchIndex(t *testing.T) {
-	t.Parallel()
-	plan := planTest(t, 3)
-	plan.Shards = 3
-	c := startPlan(t, plan)
-
-	for _, backfill := range []string{"requests meanwhile", "not measured"} {
-		code, out := runBench(t, "index", "--url", "http://"+c.plan.HTTP, "--records", "2000", "--rest", "0s",
-			"--load-rate", "50", "--rate", "100", "--duration", "100ms")
-		if code == check.ExitUsage || code == check.ExitWrong || strings.Count(out, " 0 failed, 0 wrong") != 3 ||
-			!strings.Contains(out, backfill) || !strings.Contains(out, "email,group") {
-			t.Fatalf("got exit code %d, want %q, both indexes and three kinds of correct queries: %s", code, backfill, out)
-		}
-	}
-}
-
-// The ratios depend on the machine, so this checks only that the benchmarks get as far as printing them.
-func TestBenchmarksOfOwnClusters(t *testing.T) {
-	t.Parallel()
-	for want, args := range map[string]string{
-		"updates with email,group: ": "index writes --rounds 1 --duration 1s --records 100 --connections 2",
-		"against a 1 KiB name: ":     "attributes --rounds 1 --duration 1s --records 100 --connections 2",
-		"creates against plain ones: ": "index unique --rounds 1 --duration 1s --records 500 --rest 0s --load-rate 50 " +
-			"--connections 2",
-		"creates with one index against none: ": "index fields --rounds 1 --queries 5 --duration 300ms --records 1000 " +
-			"--rest 0s --connections 2",
-		"requests meanwhile": "search --rounds 1 --duration 0s --records 500 --rest 0s --rate 50",
-	} {
-		code, out := runBench(t, append(strings.Fields(args), "--dir", t.TempDir())...)
-		if code == check.ExitUsage || code == check.ExitWrong || !strings.Contains(out, want) {
-			t.Errorf("bench %s: got exit code %d, want %q: %s", args, code, want, out)
-		}
-	}
-}

@@ -18,11 +18,11 @@ import (
 	"tandem/internal/cli/dev"
 )
 
-// benchCluster returns the command line of bench cluster for a plan.
-func benchCluster(p dev.Plan, more ...string) *exec.Cmd {
-	args := append([]string{"cluster", "--dir", p.Dir, "--nodes", strconv.Itoa(p.Nodes), "--http", p.HTTP, "--port",
+// devCommand returns the command line of "tandem dev" for a plan.
+func devCommand(p dev.Plan, more ...string) *exec.Cmd {
+	args := append([]string{"dev", "--dir", p.Dir, "--nodes", strconv.Itoa(p.Nodes), "--http", p.HTTP, "--port",
 		strconv.Itoa(p.Port)}, more...)
-	return exec.Command(filepath.Join(binaries, "bench"), args...)
+	return exec.Command(filepath.Join(binaries, "tandem"), args...)
 }
 
 // gone waits until none of a plan's processes is running.
@@ -53,13 +53,13 @@ func checkTimerSlack(t *testing.T, name string, pid int) {
 	}
 }
 
-func TestBenchCluster(t *testing.T) {
+func TestDevCluster(t *testing.T) {
 	t.Parallel()
 	plan := planTest(t, 3)
 	t.Cleanup(func() { _ = dev.Stop(plan.Dir, 0) })
 	t.Run("detached", func(t *testing.T) {
-		out, err := benchCluster(plan, "--detach").CombinedOutput()
-		for _, want := range append([]string{"http://" + plan.HTTP, "curl", "nc -N", "bench stop"}, plan.Addrs...) {
+		out, err := devCommand(plan, "--detach").CombinedOutput()
+		for _, want := range append([]string{"http://" + plan.HTTP, "curl", "nc -N", "tandem dev --stop"}, plan.Addrs...) {
 			if err != nil || !strings.Contains(string(out), want) {
 				t.Fatalf("error %v; want %q in the output: %s", err, want, out)
 			}
@@ -70,17 +70,16 @@ func TestBenchCluster(t *testing.T) {
 		for _, f := range dev.Running(plan.Dir) {
 			checkTimerSlack(t, f.Name, f.PID)
 		}
-		out, err = benchCluster(plan).CombinedOutput()
+		out, err = devCommand(plan).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "still running") || len(dev.Running(plan.Dir)) != 4 {
 			t.Errorf("second start: got error %v, want a report that the cluster is still running: %s", err, out)
 		}
-		if out, err = exec.Command(filepath.Join(binaries, "bench"), "stop", "--dir",
-			plan.Dir).CombinedOutput(); err != nil || len(dev.Running(plan.Dir)) != 0 {
-			t.Errorf("bench stop: got error %v with output %s; still running: %v", err, out, dev.Running(plan.Dir))
+		if out, err = devCommand(plan, "--stop").CombinedOutput(); err != nil || len(dev.Running(plan.Dir)) != 0 {
+			t.Errorf("--stop: got error %v with output %s; still running: %v", err, out, dev.Running(plan.Dir))
 		}
 	})
 	t.Run("in the foreground", func(t *testing.T) {
-		command := benchCluster(plan, "--restart=200ms")
+		command := devCommand(plan, "--restart=200ms")
 		complaints := filepath.Join(t.TempDir(), "stderr")
 		stderr, err := os.Create(complaints)
 		succeed(t, err)
@@ -99,7 +98,7 @@ func TestBenchCluster(t *testing.T) {
 		for line := ""; !strings.Contains(line, "Ctrl-C"); {
 			if line, err = in.ReadString('\n'); err != nil {
 				_ = command.Wait()
-				t.Fatalf("read the output of bench cluster: %v: %s", err, output())
+				t.Fatalf("read the output: %v: %s", err, output())
 			}
 		}
 		killed := 0
@@ -121,12 +120,12 @@ func TestBenchCluster(t *testing.T) {
 		}
 		_, _ = io.Copy(io.Discard, in)
 		if err = command.Wait(); err != nil {
-			t.Errorf("bench cluster after Ctrl-C: got %v, want a clean exit: %s", err, output())
+			t.Errorf("after Ctrl-C: got %v, want a clean exit: %s", err, output())
 		}
 		gone(t, plan)
 	})
-	t.Run("in the foreground, stopped by another bench", func(t *testing.T) {
-		command := benchCluster(plan, "--restart=1ms")
+	t.Run("in the foreground, stopped by another command", func(t *testing.T) {
+		command := devCommand(plan, "--restart=1ms")
 		out, err := command.StdoutPipe()
 		if err = errors.Join(err, command.Start()); err != nil {
 			t.Fatal(err)
@@ -138,8 +137,7 @@ func TestBenchCluster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if output, err := exec.Command(filepath.Join(binaries, "bench"), "stop", "--dir",
-			plan.Dir).CombinedOutput(); err != nil {
+		if output, err := devCommand(plan, "--stop").CombinedOutput(); err != nil {
 			t.Errorf("stop: %v: %s", err, output)
 		}
 		last, _ := io.ReadAll(in)
@@ -152,7 +150,7 @@ func TestBenchCluster(t *testing.T) {
 		taken, err := net.Listen("tcp", plan.Addrs[2])
 		succeed(t, err)
 		defer taken.Close()
-		out, err := benchCluster(plan).CombinedOutput()
+		out, err := devCommand(plan).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), plan.Addrs[2]) || !strings.Contains(string(out), "db-2") ||
 			len(dev.Running(plan.Dir)) != 0 {
 			t.Errorf("got error %v, output %s and running processes %v; want an error that names db-2 and its address, and no processes",
@@ -160,7 +158,7 @@ func TestBenchCluster(t *testing.T) {
 		}
 	})
 	t.Run("shard count differs from the stored one", func(t *testing.T) {
-		out, err := benchCluster(plan, "--shards", "30").CombinedOutput()
+		out, err := devCommand(plan, "--shards", "30").CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "24") || !strings.Contains(string(out), "30") ||
 			len(dev.Running(plan.Dir)) != 0 {
 			t.Errorf("got error %v, output %s and running processes %v; want an error that names both shard counts, and no processes",
@@ -170,9 +168,30 @@ func TestBenchCluster(t *testing.T) {
 	t.Run("two nodes", func(t *testing.T) {
 		plan := plan
 		plan.Nodes = 2
-		out, err := benchCluster(plan).CombinedOutput()
+		out, err := devCommand(plan).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "at least 3") || len(dev.Running(plan.Dir)) != 0 {
 			t.Errorf("got error %v and output %s, want an error that asks for at least 3 nodes", err, out)
 		}
 	})
+}
+
+func TestDevRejectsInvalidSettingsByName(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	file := filepath.Join(t.TempDir(), "file")
+	succeed(t, os.WriteFile(file, nil, 0o644))
+
+	for args, want := range map[string][]string{
+		"--port 0":                           {"--port"},
+		"--port 65535":                       {"--port"},
+		"--http 127.0.0.1:0":                 {"--http"},
+		"--http " + plan.Addrs[1]:            {"--http", "--port"},
+		"--dir " + file:                      {file},
+		"--stop --dir " + plan.Dir + "/gone": {"cannot stop the cluster", "gone"},
+	} {
+		out, err := devCommand(plan, strings.Fields(args)...).CombinedOutput()
+		if err == nil || !containsAll(string(out), want) {
+			t.Errorf("%s: got the error %v, want a failure with %q: %s", args, err, want, out)
+		}
+	}
 }
