@@ -68,11 +68,8 @@ UNDER := throttled in-turn pauses slow-network slow-disks uneven-disks
 BASE :=
 TLS :=
 RESULTS := results
-# The releases that support a rolling upgrade to this build, oldest first.
-RELEASES := ad09b6c 9d73a358 fc060840 00331e70 9a4e891a 457cfbfe cabe7a33 1fc2b949 d733f522
-RELEASE := $(firstword $(RELEASES))
-UPGRADE := long
-UPGRADE_FROM = $(if $(filter short,$(UPGRADE)),$(firstword $(RELEASES)) $(lastword $(RELEASES)),$(RELEASES))
+# The last release, which is the only one that supports a rolling upgrade to this build.
+RELEASE := d733f522
 ARCH := arm64
 PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
@@ -196,7 +193,7 @@ resize: build ## add, drain and replace nodes under load, and check it; TLS=1 fo
 
 # Keeps the sources next to the binaries, because the list of a release's interfaces (bench/testdata/released) is
 # generated from both.
-build-release: ## build a released commit into bin/release-COMMIT, on Debian 12; RELEASE=commit
+build-release: ## build the last release into bin/release-COMMIT, on Debian 12; RELEASE=another commit
 	@commit=$$(git rev-parse --verify --quiet --short '$(RELEASE)^{commit}') || { \
 	  echo "$(RELEASE) is not in this repository's history; a shallow clone needs: git fetch --unshallow"; exit 1; }; \
 	dir=bin/release-$(RELEASE); \
@@ -205,11 +202,8 @@ build-release: ## build a released commit into bin/release-COMMIT, on Debian 12;
 	git archive "$$commit" | tar -x -C "$$dir"; \
 	$(MAKE) -C "$$dir" build COMMIT="$$commit"
 
-upgrade: build ## test a rolling upgrade from each supported release to this build, under load and with kills, then add a node; UPGRADE=short for the oldest and the newest, RELEASE=only this commit, ARGS=extra flags
-	@for release in $(if $(filter file,$(origin RELEASE)),$(UPGRADE_FROM),$(RELEASE)); do \
-	  $(MAKE) build-release RELEASE=$$release; \
-	  bin/bench upgrade --grow --from bin/release-$$release/bin --out $(RESULTS)/upgrade/$$release $(ARGS); \
-	done
+upgrade: build build-release ## test a rolling upgrade from the last release to this build, under load and with kills, then add a node; ARGS=extra flags
+	@bin/bench upgrade --grow --from bin/release-$(RELEASE)/bin --out $(RESULTS)/upgrade $(ARGS)
 
 # "make test" must be quick on a new machine:
 # - It omits the OpenAPI validator, which takes four minutes of CPU time to compile, SLOW_TESTS, most of TestSim's
@@ -243,10 +237,7 @@ storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=
 
 # -count=1 because go test's cache does not see the sources of the binaries that these tests build.
 # Some tests run released programs. Most wait more than they compute, so more of them run at a time than there are CPUs.
-e2e: deps ## run the end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
-	@$(MAKE) build-release RELEASE=9d73a358
-	@$(MAKE) build-release RELEASE=fc060840
-	@$(MAKE) build-release RELEASE=9a4e891a
+e2e: deps build-release ## run the end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
 	@go test -count=1 -tags openapi -run . -parallel $$(($$(nproc) + 1)) -timeout 30m $(TESTFLAGS) ./bench/e2e
 
 # These packages import the clients of etcd and NATS, but not their servers, which take minutes to compile.
@@ -368,14 +359,14 @@ build-image: base-images
 release-base-image:
 	@$(if $(BASE),docker image inspect debian:bookworm-slim >/dev/null 2>&1 || $(SUDO) env -u GOFLAGS $(BASE) bookworm,:)
 
-# On a Debian 12 host, the image gets the binary from "make build-release". That skips the Dockerfile's build stages,
-# which would compile everything again.
+# On a Debian 12 host, the image gets the binary from "make build-release", and so Debian 12's RocksDB. That skips the
+# Dockerfile's build stages, which would compile everything again.
 release-image: dir := bin/release-$(RELEASE)
-release-image: release-base-image ## build a released commit's node image as tandem-db-released; RELEASE=commit, BASE=as for base-images
+release-image: release-base-image ## build the last release's node image as tandem-db-released; BASE=as for base-images
 	@if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then \
 	  $(MAKE) build-release; \
-	  { grep '^ARG DEBIAN_IMAGE' $(dir)/Dockerfile.db; printf 'FROM scratch AS build\nCOPY node /out/\n'; \
-	    sed -n '/^FROM $$DEBIAN_IMAGE/,$$p' $(dir)/Dockerfile.db; } >$(dir)/bin/Dockerfile; \
+	  { printf 'ARG DEBIAN_IMAGE=debian:bookworm-slim\nFROM scratch AS build\nCOPY node /out/\n'; \
+	    sed -n '/^FROM $$DEBIAN_IMAGE/,$$p' $(dir)/Dockerfile.db | sed 's/librocksdb[0-9.]*/librocksdb7.8/'; } >$(dir)/bin/Dockerfile; \
 	  tar -c -C $(dir)/bin Dockerfile node | docker build -q -t tandem-db-released -; \
 	else \
 	  git archive '$(RELEASE)' | docker build -q -f Dockerfile.db -t tandem-db-released -; \
@@ -401,7 +392,6 @@ images-storage-test: deps build-image ## run the storage tests with the images' 
 install-test: images build-image ## install the last commit into a prefix and as a package, in containers, and use each
 	@.ci/install
 
-deploy-test: RELEASE := $(lastword $(RELEASES))
 deploy-test: deb build-release ## run docs/deploy.md on hosts with a real systemd, then a reboot, the loss of the site and an upgrade; needs root or sudo
 	@$(MAKE) test-deps TEST_PROGRAMS='debootstrap systemd-nspawn:systemd-container ip:iproute2'
 	@compgen -G 'bin/release-$(RELEASE)/bin/*.deb' >/dev/null || \

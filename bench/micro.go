@@ -19,6 +19,8 @@ import (
 	"tandem/internal/cli/dev"
 )
 
+const maxOperations = 1_000_000
+
 // microCommand is "bench micro": it counts the nodes that each operation touches.
 type microCommand struct {
 	Nodes      []int `help:"Cluster sizes to measure." default:"3,5,9"`
@@ -30,7 +32,7 @@ type microCommand struct {
 // Run prints a table for each cluster size. Its numbers come from the proxies between the processes, and not from what
 // the cluster says about itself in the header Tandem-Nodes-Touched.
 func (c microCommand) Run(ctx context.Context) error {
-	err := rig.CheckRange("--operations", c.Operations, 1, maxSamples)
+	err := rig.CheckRange("--operations", c.Operations, 1, maxOperations)
 	for _, nodes := range c.Nodes {
 		err = cmp.Or(err, rig.CheckNodes(nodes))
 	}

@@ -20,7 +20,7 @@ jobs:
       matrix:
         # The part "containers" is the last job.
         part: [lint, unit, race, e2e, chaos, upgrade, simulator, fuzz, peers]
-    # The released commits, which the rolling upgrade needs, build only on Debian 12.
+    # The last release, which the rolling upgrade needs, builds only on Debian 12.
     runs-on: ubuntu-24.04
     container: debian:bookworm
     timeout-minutes: 45

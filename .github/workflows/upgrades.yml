@@ -1,5 +1,4 @@
-# Each change is tested with a rolling upgrade from the oldest and the newest release. This adds those in between,
-# and the faults and the upgrade on slow nodes, of which each change gets only a sample.
+# Runs the faults and the upgrade on slow nodes, of which each change gets only a sample.
 name: nightly
 
 on:
@@ -16,10 +15,9 @@ jobs:
       fail-fast: false
       matrix:
         command:
-          - make upgrade ARGS='--rate 150 --records 1000 --max-stall 10s'
-          - make upgrade RELEASE=d733f522 ARGS='--under throttled --rate 50 --records 500 --max-stall 10s'
+          - make upgrade ARGS='--under throttled --rate 50 --records 500 --max-stall 10s'
           - make slowness ARGS='--max-stall 10s'
-    # The released commits build only on Debian 12.
+    # The release builds only on Debian 12.
     runs-on: ubuntu-24.04
     container: debian:bookworm
     timeout-minutes: 60

@@ -90,8 +90,8 @@ func (flags Command) Run(ctx context.Context) error {
 	sizeErr := rig.CheckNodes(c.Nodes)
 
 	// Faults that hit a shard's only replica need a leader that stores writes on its own disk only, so turn witnesses
-	// off. Leave them on if --bin is set, because it may name an earlier release that lacks --alone-after.
-	if c.Bin == "" && slices.ContainsFunc(kinds, fault.IsSoleCopy) {
+	// off.
+	if slices.ContainsFunc(kinds, fault.IsSoleCopy) {
 		c.AloneAfter = cmp.Or(c.AloneAfter, "0")
 	}
 
@@ -217,7 +217,7 @@ func checkAloneAfter(aloneAfter string, kinds []string) error {
 
 // nodeFlags returns the flags that a run adds to each node's command line.
 func nodeFlags(c Command, trials []fault.Trial) (flags []string) {
-	if c.AloneAfter != "" { // nodes of earlier releases would reject the flag
+	if c.AloneAfter != "" {
 		flags = append(flags, "--alone-after", c.AloneAfter)
 	}
 	if slices.ContainsFunc(trials, func(t fault.Trial) bool { return t.Kind == fault.KindHeal }) {

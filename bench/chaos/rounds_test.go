@@ -16,9 +16,7 @@ import (
 func TestOnlyExemptRequestsMayFail(t *testing.T) {
 	events := []load.Event{{At: 10}, {At: 12, Heal: true}, {At: 20, Took: 5, Heal: true}, {At: 40}}
 	kill, halfway, all := fault.Trial{Kind: "kill"}, fault.Trial{Kind: fault.KindHalfway}, fault.Trial{Kind: "all"}
-	upgrade := fault.Trial{Kind: "upgrade gateway", Node: fault.GatewayName, OldGateway: true}
-	rollback := fault.Trial{Kind: "rollback gateway", Node: fault.GatewayName}
-	oldKill := fault.Trial{Kind: "kill", OldGateway: true}
+	upgrade := fault.Trial{Kind: "upgrade gateway", Node: fault.GatewayName}
 
 	for name, c := range map[string]struct {
 		round      []fault.Trial
@@ -26,7 +24,6 @@ func TestOnlyExemptRequestsMayFail(t *testing.T) {
 		exempt     string
 	}{
 		"a kill":                         {[]fault.Trial{kill, all}, 11, 15, ""},
-		"an old node, but no condition":  {[]fault.Trial{{Kind: "kill", OldNode: true}, kill}, 11, 15, ""},
 		"a noisy neighbour":              {[]fault.Trial{{Kind: fault.KindNoisy}, kill}, 11, 15, ""},
 		"a power loss of one node":       {[]fault.Trial{{Kind: "disk-torn", Draw: 1}, kill}, 11, 15, ""},
 		"a power loss of all nodes":      {[]fault.Trial{{Kind: "disk-torn"}, kill}, 11, 15, fault.AllNodesDown},
@@ -37,16 +34,14 @@ func TestOnlyExemptRequestsMayFail(t *testing.T) {
 		"once the gateway is back":       {[]fault.Trial{halfway, kill}, 26, 30, ""},
 		"as all nodes recover":           {[]fault.Trial{all, kill}, 26, 30, fault.AllNodesDown},
 		"in the fault after that":        {[]fault.Trial{all, kill}, 41, 45, ""},
-		"before the gateway is upgraded": {[]fault.Trial{upgrade, kill}, 1, 9, fault.GatewayOld},
+		"before the gateway is upgraded": {[]fault.Trial{upgrade, kill}, 1, 9, ""},
 		"after the gateway is upgraded":  {[]fault.Trial{upgrade, kill}, 26, 30, ""},
-		"before the gateway's rollback":  {[]fault.Trial{rollback, oldKill}, 1, 9, ""},
-		"after the gateway's rollback":   {[]fault.Trial{rollback, oldKill}, 26, 30, fault.GatewayOld},
 	} {
 		late := target.Sample{Sent: c.sent, Done: c.done, Blame: cluster.OfTarget}
 		failed := late
 		failed.Failed = true
 		o := load.Outcome{Tally: load.Tally{Late: []target.Sample{late, failed}}}
-		exempt := exemptions(c.round, events, false)
+		exempt := exemptions(c.round, events)
 		r := chaosReport{Failures: check.AddFailures(check.Failures{}, o, time.Time{}, exempt)}
 
 		wantCode, wantLine := check.ExitPass, "1 requests failed while "+c.exempt

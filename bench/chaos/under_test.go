@@ -1,7 +1,6 @@
 package chaos
 
 import (
-	"slices"
 	"testing"
 	"time"
 
@@ -9,13 +8,12 @@ import (
 	"tandem/bench/fault"
 	"tandem/bench/load"
 	"tandem/bench/target"
-	"tandem/internal/cli/dev"
 )
 
 // Each round has 200 requests, and its fault begins at 10 s.
 func TestVerdictUnderACondition(t *testing.T) {
 	const s = time.Second
-	kill, all, old := fault.Trial{Kind: "kill"}, fault.Trial{Kind: "all"}, fault.Trial{Kind: "kill", OldNode: true}
+	kill, all := fault.Trial{Kind: "kill"}, fault.Trial{Kind: "all"}
 	late := target.Sample{Sent: 11 * s, Done: 13 * s}
 	failed := target.Sample{Sent: 11 * s, Done: 13 * s, Failed: true}
 	early := target.Sample{Sent: 1 * s, Done: 3 * s, Failed: true}
@@ -32,7 +30,6 @@ func TestVerdictUnderACondition(t *testing.T) {
 		"a failed request":              {kill, false, []target.Sample{failed}, nil, check.ExitBudget},
 		"a shard on one disk":           {kill, true, nil, alone, check.ExitAssert},
 		"all nodes down":                {all, false, []target.Sample{late, failed}, alone, check.ExitPass},
-		"an old node":                   {old, false, []target.Sample{late, failed}, alone, check.ExitPass},
 		"1 % on slow disks":             {kill, true, []target.Sample{failed, failed}, nil, check.ExitPass},
 		"more on slow disks":            {kill, true, []target.Sample{failed, failed, failed}, nil, check.ExitBudget},
 		"slow disks, but no fault, yet": {kill, true, []target.Sample{early}, nil, check.ExitBudget},
@@ -41,7 +38,7 @@ func TestVerdictUnderACondition(t *testing.T) {
 		round.outcome = load.Outcome{Events: []load.Event{{At: 10 * s}}, Tally: load.Tally{Budget: s, Late: c.samples}}
 		round.report.Budget.Requests = 200
 
-		exempt := exemptions([]fault.Trial{c.trial}, round.outcome.Events, true)
+		exempt := exemptions([]fault.Trial{c.trial}, round.outcome.Events)
 		r := chaosReport{Under: addAlone(addLate(underReport{}, round, exempt), round, c.alone, exempt)}
 		if c.slowDisks {
 			exempt = withSlowDisks(exempt, round)
@@ -50,17 +47,6 @@ func TestVerdictUnderACondition(t *testing.T) {
 
 		if v := chaosVerdict(r, false, 0); v.Code != c.want {
 			t.Errorf("%s: got %+v, want the code %d", name, v, c.want)
-		}
-	}
-}
-
-func TestAnUpgradeIsExemptOnlyUntilItsLastNodeIsNew(t *testing.T) {
-	trials := fault.PlanUpgrade(fault.UpgradeRounds(dev.NodeNames(3), true), "old", "new", 1, 0)
-	last := slices.IndexFunc(trials, func(t fault.Trial) bool { return t.Kind == "upgrade" && t.Node == "db-2" })
-
-	for i, trial := range trials {
-		if trial.OldNode != (i <= last) {
-			t.Errorf("trial %d: got %+v, want OldNode up to trial %d", i, trial, last)
 		}
 	}
 }

@@ -35,22 +35,15 @@ type UpgradeCommand struct {
 // versionTimeout is how long a binary may take to print its version.
 const versionTimeout = 30 * time.Second
 
-// releaseOfProtocol3 is the release whose gateways a cluster rejects once it has activated a later protocol.
-const releaseOfProtocol3 = "ad09b6c"
-
 // Help describes the method.
 func (UpgradeCommand) Help() string {
 	return `While versions are mixed, it kills old and new processes, rolls a node and the gateway back, and rebuilds a
-wiped node of each version from the other. Each round is checked as in "bench chaos". Attributes and an index
-of names must be refused until the new protocol is active. An old gateway must then fail for the users that
-have attributes, and the index must serve. If the old release has such indexes, a nested one must be refused
-instead. Indexes built before, during and after the upgrade must then find the right users before every round,
-and after the activation also at the old gateway.
+wiped node of each version from the other. Each round is checked as in "bench chaos". Indexes built before,
+during and after the upgrade must find the right users before every round, and after the activation of the new
+protocol also at the old gateway. The old version must be the last release.
 
-Requests may be late, but may fail only while the single gateway restarts or runs the old version. Only a
---soak above ten minutes, on an idle machine, covers the automatic switch to a new protocol version.
-
-With --under, the checks of that flag begin once all nodes are new. Until then, each step must only finish.`
+Requests may be late, but may fail only while the single gateway restarts. Only a --soak above ten minutes, on
+an idle machine, covers the automatic switch to a new protocol version.`
 }
 
 // Run treats the steps of the upgrade as the faults of a chaos run, so that the checks of "bench chaos" apply.
@@ -95,11 +88,7 @@ func (c UpgradeCommand) Run(ctx context.Context) error {
 	fmt.Printf("from        %s\nto          %s\n%s\n", from, to, fault.RoundsText(rounds))
 
 	trials := fault.PlanUpgrade(rounds, c.From, bin, c.Seed, c.Soak)
-	oldGateway := c.From
-	if strings.Contains(from, releaseOfProtocol3) {
-		oldGateway = ""
-	}
-	total, err := runTrials(ctx, chaos, trials, &upgradeChecks{oldBin: oldGateway, newBin: bin, began: time.Now()})
+	total, err := runTrials(ctx, chaos, trials, &upgradeChecks{oldBin: c.From, newBin: bin})
 	if err != nil {
 		return err
 	}
@@ -143,10 +132,6 @@ func binaryVersion(flag, dir string) (string, error) {
 	version := ""
 	for _, program := range []string{fault.GatewayName, "node"} {
 		out, err := exec.CommandContext(ctx, proc.Binary(dir, program), "--version").CombinedOutput()
-		if strings.Contains(string(out), "unknown flag --version") {
-			return "", fmt.Errorf("%w: %s: the %s in %s predates rolling upgrades; run 'tandem-node migrate' on "+
-				"its data", rig.ErrSettings, flag, program, dir)
-		}
 		if err != nil {
 			return "", fmt.Errorf("%w: %s: expected a directory with the binaries node and gateway; %s --version: %w",
 				rig.ErrSettings, flag, program, err)

@@ -67,13 +67,13 @@ func verifyUnique(locations map[int][]string, timeout time.Duration) UniqueResul
 	}
 }
 
-// askConstraints returns the unique fields. A node that is too old to know UNIQUE has none.
+// askConstraints returns the unique fields.
 func askConstraints(addr string) (verified, others []string, err error) {
 	list, err := dev.QueryJSON[struct {
 		textapi.UniqueList
 		Error string
 	}](addr, "UNIQUE LIST")
-	if err == nil && list.Error != "" && !strings.HasPrefix(list.Error, "unknown command") {
+	if err == nil && list.Error != "" {
 		err = errors.New(list.Error)
 	}
 

@@ -49,10 +49,3 @@ func TestSharedValuesAreFound(t *testing.T) {
 		t.Errorf("got %+v, want the findings %q", got, want)
 	}
 }
-
-func TestAReleasedNodeHasNoConstraints(t *testing.T) {
-	addr := textNode(t, map[string]string{"UNIQUE LIST": `{"error":"unknown command \"UNIQUE\""}`})
-	if text := uniqueText(verifyUnique(map[int][]string{0: {addr}}, 0)); text != "" {
-		t.Errorf("got %q, want nothing", text)
-	}
-}

@@ -207,15 +207,11 @@ func verifyIndexes(locations map[int][]string, timeout time.Duration) (result In
 	return result
 }
 
-// askVerification has a node check the indexes of a shard. A node that is too old to know VERIFY counts as having no
-// indexes.
+// askVerification has a node check the indexes of a shard.
 func askVerification(addr string, shard int) verification {
 	v, err := dev.QueryJSON[verification](addr, fmt.Sprintf("VERIFY %d", shard))
 	if err != nil {
 		return verification{Error: err.Error()}
-	}
-	if strings.HasPrefix(v.Error, "unknown command") {
-		return verification{}
 	}
 
 	return v

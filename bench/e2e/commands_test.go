@@ -122,8 +122,8 @@ func TestExitCodeOfIncorrectResults(t *testing.T) {
 func fakeNode(t *testing.T, responses map[string]string) string {
 	t.Helper()
 	return listenNode(t, func(line string) string {
-		if strings.HasPrefix(line, "VERIFY") { // by default, respond like a release that predates VERIFY
-			return cmp.Or(responses[line], `{"error":"unknown command \"VERIFY\""}`)
+		if strings.HasPrefix(line, "VERIFY") { // by default, the shard has no indexes
+			return cmp.Or(responses[line], "{}")
 		}
 		return responses[line]
 	})
@@ -174,10 +174,9 @@ func TestDifferingReplicasAreFound(t *testing.T) {
 		{"shards without a replica", backup, view, three, false, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			const released = `{"error":"unknown command \"UNIQUE\""}` // from a release without constraints
 			addrs := []string{fakeNode(t, map[string]string{"SHARDS": c.shards, "DIGEST 0": good, "DIGEST 3": good,
-				"VIEW": view, "UNIQUE LIST": released}), fakeNode(t, map[string]string{"SHARDS": c.shards,
-				"DIGEST 0": c.other, "DIGEST 3": backup, "VIEW": c.view, "UNIQUE LIST": released})}
+				"VIEW": view, "UNIQUE LIST": "{}"}), fakeNode(t, map[string]string{"SHARDS": c.shards,
+				"DIGEST 0": c.other, "DIGEST 3": backup, "VIEW": c.view, "UNIQUE LIST": "{}"})}
 			if d := check.Replicas(addrs, 50*time.Millisecond); d.Err != nil || (len(d.Unequal) == 0) != c.equal ||
 				!strings.Contains(check.ReplicaText(d), map[bool]string{true: "are equal", false: "DIFFER"}[c.equal]) {
 				t.Errorf("got %+v, want equal = %v", d, c.equal)

@@ -172,14 +172,6 @@ func startWithoutFailover(t *testing.T, nodes int) *testCluster {
 	return startPlan(t, planWithoutFailover(t, nodes))
 }
 
-// releasedGateway returns the command line of a released gateway for this cluster. By default, releases up to v0.7.0
-// give up after 240 ms, which a busy machine exceeds.
-func (c *testCluster) releasedGateway(binary string) []string {
-	argv := append(dev.Commands(c.plan)[c.plan.Nodes], "--deadline=5s")
-	argv[slices.Index(argv, filepath.Join(c.plan.Bin, "gateway"))] = binary
-	return argv
-}
-
 // judged makes ask check every request and response against the OpenAPI description.
 func (c *testCluster) judged() *testCluster {
 	c.t.Helper()

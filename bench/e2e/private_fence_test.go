@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -160,46 +157,4 @@ func checkPrivateSink(c *testCluster) {
 			c.t.Errorf("--private=%t: got the records %s and the log %s", private, &topic, &log)
 		}
 	}
-}
-
-func TestReleasedProgramsGetNoPrivateAttribute(t *testing.T) {
-	released, _ := filepath.Abs("../../bin/release-fc060840/bin/gateway")
-	if _, err := os.Stat(released); err != nil {
-		t.Skip("needs make build-release RELEASE=fc060840")
-	}
-	t.Parallel()
-	c := startTest(t, 3)
-	c.plant(markedID, marker)
-
-	old := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
-	argv := append(c.releasedGateway(released), "--listen", old)
-	c.processes = append(c.processes, c.launch("released", argv))
-	succeed(t, dev.AwaitGateway(t.Context(), c.processes[4], old))
-	awaitText(t, "the released gateway", c.shows(old, ""), marker)
-
-	saved := t.TempDir()
-	run := func(want string, succeeds bool, args ...string) {
-		t.Helper()
-		out, err := exec.CommandContext(t.Context(), released, append(args, "--gateway", "http://"+c.plan.HTTP)...).CombinedOutput()
-		lacksMarker(t, args[0], string(out))
-		if (err == nil) != succeeds || !strings.Contains(string(out), want) {
-			t.Errorf("%q: got the error %v, want %q in: %s", args, err, want, out)
-		}
-	}
-	run("", true, "backup", saved)
-
-	c.mustTandem("private", "add", "pin")
-	awaitText(t, "the released gateway", func() (string, error) {
-		text, err := c.shows(old, "")()
-		lacksMarker(t, "the released gateway", text)
-		return text, err
-	}, "upgrade this gateway")
-	run(`unknown kind "private"`, false, "backup", saved)
-	run(markedID, true, "changes")
-	run(markedID, true, "export")
-	c.mustTandem("backup", saved)
-	run("backup format 3", false, "restore", saved, "--overwrite")
-
-	c.mustTandem("private", "remove", "pin")
-	awaitText(t, "the released gateway", c.shows(old, ""), marker)
 }

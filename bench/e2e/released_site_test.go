@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -14,12 +15,16 @@ import (
 
 // The release's binaries write the files of these tests each time, because they contain keys and depend on the date.
 
-// siteRelease returns the directory of the binaries of the first release with "certs pack" and "offsite".
+// siteRelease returns the directory of the binaries of the last release, which the Makefile names.
 func siteRelease(t *testing.T) string {
 	t.Helper()
-	bin, _ := filepath.Abs("../../bin/release-9a4e891a/bin")
+	makefile, err := os.ReadFile("../../Makefile")
+	succeed(t, err)
+	commit := regexp.MustCompile(`(?m)^RELEASE := (\w+)$`).FindSubmatch(makefile)[1]
+
+	bin, _ := filepath.Abs(fmt.Sprintf("../../bin/release-%s/bin", commit))
 	if _, err := os.Stat(bin + "/node"); err != nil {
-		t.Skip("needs make build-release RELEASE=9a4e891a")
+		t.Skip("needs make build-release")
 	}
 	succeed(t, buildAll())
 	return bin

@@ -3,8 +3,6 @@ package e2e
 import (
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -211,39 +209,4 @@ func TestReservationsAreCheckedAfterARecovery(t *testing.T) {
 	nodeCommand(t, recoverArgs(c.dataDirs()), 0)
 	c.launchNodes()
 	c.resolveAfterLoss(users, heir)
-}
-
-func TestAReleasedGatewayCannotBypassAConstraint(t *testing.T) {
-	released, _ := filepath.Abs("../../bin/release-9d73a358/bin/gateway")
-	if _, err := os.Stat(released); err != nil {
-		t.Skip("needs make build-release RELEASE=9d73a358")
-	}
-	t.Parallel()
-	c := startTest(t, 3)
-	users := c.withEmails(2)
-
-	c.restartWith(3, c.releasedGateway(released))
-	c.must(http.StatusConflict, "PUT", "/api/user", userJSON(workload.User{ID: users[0].ID, Email: users[1].Email}))
-
-	const rounds, racers = 20, 4
-	for round := range rounds {
-		statuses := make(chan int, racers)
-		for i := range racers {
-			u := workload.User{ID: fmt.Sprint("racer-", round, "-", i), Email: fmt.Sprint(round, "@example.org")}
-			go func() {
-				got, _ := c.ask("POST", "/api/user", userJSON(u))
-				statuses <- got.status
-			}()
-		}
-
-		got := map[int]int{}
-		for range racers {
-			got[<-statuses]++
-		}
-		if got[http.StatusCreated] != 1 || got[http.StatusConflict] != racers-1 {
-			t.Fatalf("round %d: got the statuses %v, want one 201 and otherwise 409", round, got)
-		}
-		users = append(users, workload.User{ID: fmt.Sprint("round-", round), Email: fmt.Sprint(round, "@example.org")})
-	}
-	c.holdsConstraint(users)
 }

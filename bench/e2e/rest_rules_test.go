@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"tandem/bench/check"
 	"tandem/bench/load"
 	"tandem/bench/target"
 	"tandem/bench/workload"

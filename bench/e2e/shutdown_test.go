@@ -190,15 +190,15 @@ func TestNoProcessOutlivesBench(t *testing.T) {
 		sign    []syscall.Signal
 		code    int
 	}{
-		"run, killed":       {run, []syscall.Signal{syscall.SIGKILL}, -1},
-		"run, SIGQUIT":      {run, []syscall.Signal{syscall.SIGQUIT}, -1},
-		"run, Ctrl-C twice": {run, []syscall.Signal{syscall.SIGINT, syscall.SIGINT}, check.ExitUsage},
-		"chaos, hangup":     {chaos, []syscall.Signal{syscall.SIGHUP, syscall.SIGHUP}, check.ExitUsage},
-		"chaos, killed":     {chaos, []syscall.Signal{syscall.SIGKILL}, -1},
-		"tandem dev, hangup":   {cluster, []syscall.Signal{syscall.SIGHUP}, check.ExitPass},
-		"tandem dev, killed":   {cluster, []syscall.Signal{syscall.SIGKILL}, -1},
-		"space, hangup":     {space, []syscall.Signal{syscall.SIGHUP}, check.ExitUsage},
-		"micro, hangup":     {micro, []syscall.Signal{syscall.SIGHUP}, check.ExitUsage},
+		"run, killed":        {run, []syscall.Signal{syscall.SIGKILL}, -1},
+		"run, SIGQUIT":       {run, []syscall.Signal{syscall.SIGQUIT}, -1},
+		"run, Ctrl-C twice":  {run, []syscall.Signal{syscall.SIGINT, syscall.SIGINT}, check.ExitUsage},
+		"chaos, hangup":      {chaos, []syscall.Signal{syscall.SIGHUP, syscall.SIGHUP}, check.ExitUsage},
+		"chaos, killed":      {chaos, []syscall.Signal{syscall.SIGKILL}, -1},
+		"tandem dev, hangup": {cluster, []syscall.Signal{syscall.SIGHUP}, check.ExitPass},
+		"tandem dev, killed": {cluster, []syscall.Signal{syscall.SIGKILL}, -1},
+		"space, hangup":      {space, []syscall.Signal{syscall.SIGHUP}, check.ExitUsage},
+		"micro, hangup":      {micro, []syscall.Signal{syscall.SIGHUP}, check.ExitUsage},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

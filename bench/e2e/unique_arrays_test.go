@@ -3,8 +3,6 @@ package e2e
 import (
 	"fmt"
 	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -43,15 +41,4 @@ func TestElementsAreUniqueAndLookedUp(t *testing.T) {
 	c.expectTandem(create+" --each --per-group", 0, "is verified")
 	c.eventually(200, "PUT", "/api/user", `{"id":"b","group":2,"attributes":{"logins":["7"]}}`)
 	c.expectBody(409, `value of attributes.logins"`, "PUT", "/api/user", `{"id":"b","group":1}`) // without the index
-
-	released, _ := filepath.Abs("../../bin/release-9a4e891a/bin/gateway")
-	if _, err := os.Stat(released); err != nil {
-		t.Skip("the rest needs make build-release RELEASE=9a4e891a")
-	}
-	c.restartWith(3, c.releasedGateway(released))
-
-	c.eventually(201, "POST", "/api/user", userWithLogins("d", `["g:4","g:5"]`))
-	c.expectBody(409, `"field":"attributes.logins"`, "POST", "/api/user", userWithLogins("e", `["g:6","g:5"]`))
-	c.expectBody(503, "cannot look up attributes.logins", "GET", "/api/user?attributes.logins=g:5", "")
-	c.expectBody(200, `[{"id":"d"`, "GET", "/api/user?filter=attributes.logins:%22g:5%22", "")
 }

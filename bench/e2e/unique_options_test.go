@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -112,11 +110,7 @@ func TestOptionsChangeUnderLookupsAndRivals(t *testing.T) {
 	}
 }
 
-func TestReleasedProgramsKeepOptionsAndEightConstraints(t *testing.T) {
-	released, _ := filepath.Abs("../../bin/release-fc060840/bin/gateway")
-	if _, err := os.Stat(released); err != nil {
-		t.Skip("needs make build-release RELEASE=fc060840")
-	}
+func TestEightConstraintsHoldAndAreRestored(t *testing.T) {
 	t.Parallel()
 
 	indexes, attributes := withOptions, `"nick":"Ada"`
@@ -127,23 +121,15 @@ func TestReleasedProgramsKeepOptionsAndEightConstraints(t *testing.T) {
 	c, dir := startWithIndexes(t, indexes), t.TempDir()
 	c.expectTandem("index create attributes.ninth --unique", 5, "at most 8 fields")
 
-	c.restartWith(3, c.releasedGateway(released))
-
 	c.eventually(201, "POST", "/api/user", `{"id":"a","name":"n","email":"a@x","group":1,"attributes":{`+attributes+`}}`)
 	c.eventually(201, "POST", "/api/user", tenant(2, "b", "a@x", ""))
 	c.expectBody(409, `"field":"email"`, "PUT", "/api/user", `{"id":"b","group":1}`)
 	c.expectBody(409, `"field":"attributes.nick"`, "POST", "/api/user", account("c", "", "ADA"))
 	c.expectBody(409, `"field":"attributes.a"`, "PUT", "/api/user", `{"id":"b","attributes":{"a":"v"}}`)
-	c.expectBody(503, "cannot look up attributes.nick", "GET", "/api/user?attributes.nick=ada", "")
-	c.expectBody(409, "email+per-group", "PUT", "/admin/unique/email", "")
 
 	target := startWithIndexes(t, "")
-	backup, restore := c.tandemCommand("backup", dir), target.tandemCommand("restore", dir)
-	backup.Path, restore.Path = released, released // a gateway has the commands of tandem
-	if out, err := backup.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	if out, err := restore.CombinedOutput(); err != nil || strings.Count(string(out), " is unique") != 8 {
+	c.mustTandem("backup", dir)
+	if out, err := target.tandemCommand("restore", dir).CombinedOutput(); err != nil || strings.Count(string(out), " is unique") != 8 {
 		t.Fatalf("got %v, want eight constraints: %s", err, out)
 	}
 	target.expectTandem("index list", 0, "email+per-group", "attributes.nick+ignore-case")

@@ -36,13 +36,3 @@ func TestUpgradeFailsIfTheNewBinaryRejectsTheData(t *testing.T) {
 		t.Errorf("processes still running: %v", left)
 	}
 }
-
-func TestUpgradeFromTheFirstReleaseNamesTheMigration(t *testing.T) {
-	t.Parallel()
-	first := standIns(t, `echo "error: unknown flag $1" >&2; exit 80`)
-
-	code, text := runBench(t, "upgrade", "--from", first, "--out", t.TempDir())
-	if code != check.ExitUsage || !strings.Contains(text, "tandem-node migrate") {
-		t.Errorf("got exit code %d, want ExitUsage and a mention of tandem-node migrate: %s", code, text)
-	}
-}

@@ -40,8 +40,8 @@ var benchRows = map[string]row{
 	"bench/report": {imports: with(benchLoad, "bench/check")},
 
 	"bench/overload": {imports: with(benchLoad, "bench/callers/...", "bench/check", "bench/report")},
-	"bench/chaos": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "client/httpapi",
-		"internal/api", "wire/textapi")},
+	"bench/chaos": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "internal/api",
+		"wire/textapi")},
 	"bench/soak": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "wire/textapi", "internal/api",
 		"client/httpapi", "shard/space")},
 }

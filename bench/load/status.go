@@ -28,7 +28,7 @@ const (
 type Replication struct {
 	Observed    time.Duration `json:"observed"`
 	OneReplica  time.Duration `json:"oneReplica"`
-	Counted     bool          `json:"oneReplicaCounted"` // OneReplica is valid; older nodes do not report it
+	Counted     bool          `json:"oneReplicaCounted"` // OneReplica is valid; some node has reported it
 	ViewChanges uint64        `json:"viewChanges"`
 }
 
@@ -194,7 +194,7 @@ func ReadIndexes(c target.Client) (list api.ClusterIndexes, err error) {
 }
 
 // EnabledIndexes names a service's indexes for a report: a comma-separated list, or "none". It returns "unknown" if the
-// service does not list them, as with an earlier release or a token without the role admin.
+// service does not list them, as with a token without the role admin.
 func EnabledIndexes(service target.Service) string {
 	c := target.NewClient(service, 1, true, StatusTimeout, time.Now())
 	defer c.Close()

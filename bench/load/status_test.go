@@ -48,7 +48,7 @@ func TestTimeOnOneReplicaIsCountedOnce(t *testing.T) {
 		"all restart at once": {
 			[]ClusterStatus{statusAt(t, 0, 1, "0:50", "0:50"), statusAt(t, 10, 1, "1:2", "1:1")},
 			Replication{10 * time.Second, 2 * time.Second, true, 0}},
-		"an older release": {
+		"no node responds": {
 			[]ClusterStatus{statusAt(t, 0, 1, "", ""), statusAt(t, 10, 4, "", "")},
 			Replication{10 * time.Second, 0, false, 3}},
 	} {

@@ -52,7 +52,7 @@ func backUp(s scene) (finalCheck, error) {
 		}
 
 		restores := [][]string{{"restore", dir, "--resume"}}
-		if isThisBuild(s.Command) && (s.round+1)%len(changes) == 0 {
+		if (s.round+1)%len(changes) == 0 {
 			restores = append(restores, []string{"restore", dir, "--overwrite"})
 		}
 		gateway, _ := httpapi.New(httpapi.Flags{Gateway: fresh.URL}, requestTimeout) // the URL is valid
@@ -75,7 +75,7 @@ func backUp(s scene) (finalCheck, error) {
 					err = cmp.Or(readErr, checkFound(q, found, all, true))
 				}
 			}
-			if err == nil && isThisBuild(s.Command) {
+			if err == nil {
 				if failures := check.ReplicaFailures(check.Replicas(fresh.Plan.Addrs, s.SyncTimeout)); len(failures) > 0 {
 					err = fmt.Errorf("%q", failures)
 				}

@@ -22,16 +22,13 @@ import (
 )
 
 // indexNames returns the indexes of a run's cluster.
-func indexNames(c Command) []string {
-	if !isThisBuild(c) {
-		return []string{"email", "group"}
-	}
+func indexNames() []string {
 	return []string{"email", "group", "attributes.role", "attributes.tags", "created"}
 }
 
 // changeIndexes drops indexes and creates them again. In the end, all must be ready.
 func changeIndexes(s scene) (finalCheck, error) {
-	names := indexNames(s.Command)
+	names := indexNames()
 	for wait := upTo(s.random, 5*time.Second); pause(s.busy, wait); wait = upTo(s.random, 20*time.Second) {
 		name := names[s.random.IntN(len(names))]
 		if err := await(s, "drop "+name, func() error { return errorOf(httpapi.DropIndex(s.gateway, name)) }); err != nil {
@@ -90,12 +87,10 @@ func patchOf(values indexed) string {
 	return string(patch)
 }
 
-// fieldQueries returns the queries of fieldQueriesFor for some users, if the run has field indexes.
+// fieldQueries returns the queries of fieldQueriesFor for some users.
 func fieldQueries(s scene, about ...workload.User) (queries []query) {
 	for _, u := range about {
-		if isThisBuild(s.Command) {
-			queries = append(queries, fieldQueriesFor(u, s.metas)...)
-		}
+		queries = append(queries, fieldQueriesFor(u, s.metas)...)
 	}
 	return queries
 }

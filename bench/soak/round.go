@@ -162,7 +162,7 @@ func playRound(s scene) (users, []featureRun, error) {
 		Settle: s.SyncTimeout, CheckTimeout: s.SyncTimeout, Out: s.site.Plan.Dir}
 	service := target.Service{URL: "http://" + s.site.Plan.HTTP}
 	job := load.NewJob(flags, load.NewWorkload(flags, "unique"), service, s.Rate, 0)
-	job.Workload.Arrays = isThisBuild(s.Command)
+	job.Workload.Arrays = true
 	job.Quiesce = func() error { return await(s, "return to full health", atRest(s)) }
 
 	runs := make([]featureRun, len(features))

@@ -57,7 +57,6 @@ func (Command) Help() string {
 within the cluster's guarantees. Meanwhile it uses attributes, unique values, indexes, searches, the feed,
 an aggregator, a backup, scrubs and purges. Then the cluster must become healthy, and each feature must
 agree with the users that are read back, also after a restore and an undo. The disk faults need a C compiler.
-Unique arrays, field indexes and the undo are left out with --bin, which may name a release that lacks them.
 
 Latency is not judged, so the machine may be busy. But a request of the load may fail only if the gateway is
 down or several faults overlap. Otherwise the run exits with 2.
@@ -82,9 +81,9 @@ func (c Command) Run(ctx context.Context) error {
 		return err
 	}
 
-	constraints := workload.Constraints(workload.Workload{Arrays: isThisBuild(c)})
+	constraints := workload.Constraints(workload.Workload{Arrays: true})
 	own, err := rig.Start(ctx, cluster.OwnSettings{Nodes: shard.MinNodes, Shards: shards, Bin: c.Bin,
-		Dir: filepath.Join(c.Out, "cluster"), Indexes: strings.Join(append(indexNames(c), constraints), ","),
+		Dir: filepath.Join(c.Out, "cluster"), Indexes: strings.Join(append(indexNames(), constraints), ","),
 		Env: settings, Disks: true, Direct: true})
 	if err != nil {
 		return err
@@ -163,9 +162,6 @@ func (c Command) Run(ctx context.Context) error {
 	fmt.Print(describe(s.did), check.FailuresText(*s.failures), v.Summary, "\n")
 	return check.ErrorOf(v, nil)
 }
-
-// isThisBuild reports whether a run can use unique arrays and field indexes, which the release in --bin may lack.
-func isThisBuild(c Command) bool { return c.Bin == "" }
 
 // errFinished ends a run in which nothing has failed.
 var errFinished = errors.New("finished")
