@@ -22,7 +22,6 @@ type OwnSettings struct {
 	SlowSyncs     bool     // preload it too, but keep the size of SST files, because each one costs a sync
 	Direct        bool     // omit the proxies, which saves CPU time but rules out network faults
 	Tap           bool     // have the proxies watch the frames, for Contacted; they cannot with TLS
-	Reuse         bool     // keep the data that an earlier disposable cluster left in Dir
 }
 
 // Own is a disposable cluster that bench started for one run. Its data stays available for inspection until the next
@@ -36,8 +35,8 @@ type Own struct {
 	taps map[string]chan struct{} // by node
 }
 
-// OpenOwn starts a disposable cluster in a directory, which it first empties unless set.Reuse is set. ctx can abort the
-// start, but does not stop a running cluster. After an error nothing is left running, and End does nothing.
+// OpenOwn starts a disposable cluster in a directory, which it first empties. ctx can abort the start, but does not
+// stop a running cluster. After an error nothing is left running, and End does nothing.
 func OpenOwn(ctx context.Context, set OwnSettings) (Own, error) {
 	own := Own{Short: make(chan error, 16), End: func() {}, taps: map[string]chan struct{}{}}
 
@@ -104,7 +103,7 @@ func OpenOwn(ctx context.Context, set OwnSettings) (Own, error) {
 
 // planOwn prepares the directory of a disposable cluster, and returns its plan on free ports.
 func planOwn(set OwnSettings) (dev.Plan, error) {
-	if err := resetDir(set.Dir, set.Reuse); err != nil {
+	if err := resetDir(set.Dir); err != nil {
 		return dev.Plan{}, err
 	}
 	addrs, err := FreeAddresses(set.Nodes + 1)
@@ -134,9 +133,9 @@ func planOwn(set OwnSettings) (dev.Plan, error) {
 // directory.
 const markerFile = ".made-by-bench"
 
-// resetDir creates an empty directory, deleting what an earlier disposable cluster left there unless keep is set. It
-// rejects a directory that has other contents or a running cluster.
-func resetDir(dir string, keep bool) error {
+// resetDir creates an empty directory, deleting what an earlier disposable cluster left there. It rejects a directory
+// that has other contents or a running cluster.
+func resetDir(dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return err
@@ -153,10 +152,6 @@ func resetDir(dir string, keep bool) error {
 	if running := dev.Running(dir); len(running) > 0 {
 		return fmt.Errorf("%w: a cluster is running in %s (%s, pid %d); stop it with %s", dev.ErrPlan, dir,
 			running[0].Name, running[0].PID, dev.StopHint(dir))
-	}
-
-	if keep && len(entries) > 0 {
-		return nil
 	}
 
 	if err := os.RemoveAll(dir); err != nil {

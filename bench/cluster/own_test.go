@@ -15,7 +15,7 @@ func TestResetDirDeletesOnlyWhatBenchCreated(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "cluster")
 	file := filepath.Join(dir, "precious")
 	for range 2 { // a new directory, then one from an earlier run
-		if err := resetDir(dir, false); err != nil {
+		if err := resetDir(dir); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.WriteFile(file, nil, 0o644); err != nil {
@@ -23,15 +23,10 @@ func TestResetDirDeletesOnlyWhatBenchCreated(t *testing.T) {
 		}
 	}
 
-	err := resetDir(dir, true)
-	if _, statErr := os.Stat(file); err != nil || statErr != nil {
-		t.Errorf("a directory to keep: got %v and %v, want its file to remain", err, statErr)
-	}
-
 	if err := os.Remove(filepath.Join(dir, markerFile)); err != nil {
 		t.Fatal(err)
 	}
-	if err := resetDir(dir, false); !errors.Is(err, dev.ErrPlan) {
+	if err := resetDir(dir); !errors.Is(err, dev.ErrPlan) {
 		t.Errorf("directory without the marker: got %v, want ErrPlan", err)
 	}
 	if _, err := os.Stat(file); err != nil {

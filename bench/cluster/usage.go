@@ -8,9 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
-
-	"golang.org/x/sys/unix"
 
 	"tandem/internal/cli/dev"
 )
@@ -29,21 +26,6 @@ func DiskUsage(dirs ...string) (bytes uint64, err error) {
 		err = cmp.Or(err, filepath.WalkDir(dir, add))
 	}
 	return bytes, err
-}
-
-// CPUTime adds up the CPU time that the running processes of the cluster in a directory have used.
-func CPUTime(dir string) (total time.Duration) {
-	for _, child := range dev.Running(dir) {
-		// This is what clock_getcpuclockid(3) returns. The times in /proc count 10 ms, which is as long as many queries.
-		clock := int32(^child.PID<<3 | 2)
-
-		var used unix.Timespec
-		if unix.ClockGettime(clock, &used) == nil { // or else the process has just exited
-			total += time.Duration(used.Nano())
-		}
-	}
-
-	return total
 }
 
 // PeakMemory returns the peak resident bytes of each running process of the cluster in a directory, by name.

@@ -28,7 +28,7 @@ var benchRows = map[string]row{
 
 	"bench/inspect/frametext": {imports: []string{"wire", "internal/ndjson"}},
 
-	"bench":          {imports: with(benchBase, "bench/...", "client/httpapi", "internal/api", "shard/space")},
+	"bench":          {imports: with(benchBase, "bench/...", "shard/space")},
 	"bench/e2e":      {},
 	"bench/rig":      {imports: with(benchBase, "internal/scratch")},
 	"bench/workload": {imports: []string{"shard/attributes", "bench/callers/loop"}},

@@ -7,21 +7,14 @@ import (
 	"net/netip"
 	"time"
 
-	"tandem/bench/cluster"
 	"tandem/bench/httpload"
 	"tandem/bench/rig"
 	"tandem/internal/cli/dev"
 )
 
-// MaxBusy is the largest share of the time for which the load generator may be busy. Above it, the generator rather
-// than the cluster may have limited the throughput.
-const MaxBusy = 0.9
-
 // Throughput is the result of ClosedLoop.
 type Throughput struct {
 	Rate     float64 // successful requests per second
-	CPU      float64 // µs of CPU time per successful request, for the nodes and the gateway together
-	Busy     float64 // the share of the time in which the load generator was busy
 	Rejected uint64
 }
 
@@ -33,10 +26,8 @@ func ClosedLoop(ctx context.Context, plan dev.Plan, connections int, duration ti
 		return Throughput{}, err
 	}
 
-	cpu := cluster.CPUTime(plan.Dir)
 	result, err := httpload.Run(httpload.Load{Addr: netip.MustParseAddrPort(plan.HTTP), Connections: connections,
 		Duration: duration, Budget: FillTimeout, Timeout: FillTimeout, Stop: ctx.Done(), Vary: vary})
-	cpu = cluster.CPUTime(plan.Dir) - cpu
 
 	switch {
 	case ctx.Err() != nil:
@@ -48,18 +39,5 @@ func ClosedLoop(ctx context.Context, plan dev.Plan, connections int, duration ti
 			result.Rejected, result.Failed, cmp.Or(result.Failure, "raise --duration"))
 	}
 
-	return Throughput{Rate: float64(result.Good) / duration.Seconds(), Busy: result.Busy, Rejected: result.Rejected,
-		CPU: float64(cpu.Microseconds()) / float64(result.Acknowledged)}, nil
-}
-
-// CheckClosedLoops validates the flags of a command that compares closed loops.
-func CheckClosedLoops(rounds int, duration time.Duration, connections int, records uint64, nodes int) error {
-	_, _, connectionsErr := rig.Connections(connections, rig.BaseFiles)
-	return cmp.Or(
-		rig.CheckRange("--rounds", rounds, 1, 1000),
-		rig.CheckDuration("--duration", duration, httpload.SlotWidth, 10*time.Minute),
-		rig.CheckRange("--connections", connections, 1, rig.MaxUsers),
-		rig.CheckRange("--records", records, 1, rig.MaxUsers),
-		rig.CheckNodes(nodes),
-		connectionsErr)
+	return Throughput{Rate: float64(result.Good) / duration.Seconds(), Rejected: result.Rejected}, nil
 }

@@ -55,7 +55,6 @@ type FillSettings struct {
 	Accounts     bool   // see workload.AsAccount
 
 	Change func(workload.User) workload.User // if set, it is applied to each generated user
-	Make   func(number uint64) workload.User // if set, it generates the users instead of Seed
 }
 
 // Fill creates users through the REST API. Unlike the load phase of a Job, it records nothing about each user, so it
@@ -63,9 +62,6 @@ type FillSettings struct {
 func Fill(ctx context.Context, service target.Service, set FillSettings) error {
 	set.Connections = cmp.Or(set.Connections, Workers)
 	set.BatchSize = cmp.Or(set.BatchSize, DefaultBatchSize)
-	if set.Make == nil {
-		set.Make = func(number uint64) workload.User { return workload.MakeUser(set.Seed, number) }
-	}
 	if set.BatchSize > 1 {
 		set.Connections = min(set.Connections, maxBatchesInFlight)
 	}
@@ -118,26 +114,6 @@ func Fill(ctx context.Context, service target.Service, set FillSettings) error {
 	return nil
 }
 
-// FillOnce creates users 0 to records-1 of DefaultSeed. It does nothing if an earlier run created the last one.
-func FillOnce(ctx context.Context, service target.Service, records uint64) error {
-	c := target.NewClient(service, 1, true, FillTimeout, time.Now())
-	defer c.Close()
-	if _, err := AwaitCount(ctx, c, time.Now().Add(BackgroundFlags.Settle)); err != nil {
-		return err
-	}
-
-	id := workload.MakeUser(DefaultSeed, records-1).ID
-	last := workload.Operation{Kind: workload.OpGet, User: workload.User{ID: id}}
-	switch s := target.Send(c, last, "", 0); {
-	case s.Failed:
-		return fmt.Errorf("check whether an earlier run created the users: %s%s", s.Err, s.Detail)
-	case s.Status == http.StatusOK:
-		return nil
-	}
-
-	return Fill(ctx, service, FillSettings{Seed: DefaultSeed, Count: records})
-}
-
 // fillError returns an error that summarizes the failed creates. failures has their number for each reason. next is the
 // first user number after the range that was filled.
 func fillError(failures map[string]uint64, next uint64) error {
@@ -166,7 +142,7 @@ func fillWorker(ctx context.Context, c target.Client, set FillSettings, worker u
 	for offset := worker * size; offset < set.Count && ctx.Err() == nil; offset += uint64(set.Connections) * size {
 		pending := make([]workload.User, min(size, set.Count-offset))
 		for i := range pending {
-			pending[i] = set.Make(set.First + offset + uint64(i))
+			pending[i] = workload.MakeUser(set.Seed, set.First+offset+uint64(i))
 			if set.Accounts {
 				pending[i] = workload.AsAccount(pending[i])
 			}

@@ -2,7 +2,6 @@ package report
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -101,12 +100,6 @@ func Quantile(sorted []time.Duration, p float64) time.Duration {
 		return 0
 	}
 	return sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]
-}
-
-// QuantilesText formats the median, the 99th percentile and the maximum of sorted times.
-func QuantilesText(sorted []time.Duration) string {
-	at := func(p float64) time.Duration { return load.RoundDuration(Quantile(sorted, p)) }
-	return fmt.Sprintf("p50 %v, p99 %v, max %v", at(0.5), at(0.99), at(1))
 }
 
 // CurveOf returns the percentile curve of the run phase.
@@ -236,10 +229,4 @@ func WindowOf(o load.Outcome, from, to time.Duration) (w Window) {
 		w.Max = latencies[w.Requests-1]
 	}
 	return w
-}
-
-// Median returns the median of some values.
-func Median(values []float64) float64 {
-	sorted := slices.Sorted(slices.Values(values))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }

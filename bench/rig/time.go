@@ -121,20 +121,3 @@ func Pace(ctx context.Context, clock Clock, s Schedule) iter.Seq[Turn] {
 		}
 	}
 }
-
-// Rounds measures each side of a comparison once in every round, and returns the results by side and then by round. The
-// order rotates, because each measurement leaves the machine in a state that affects the next.
-func Rounds[T any](rounds, sides int, measure func(round, side int) (T, error)) ([][]T, error) {
-	results := make([][]T, sides)
-	for round := range rounds {
-		for turn := range sides {
-			side := (round + turn) % sides
-			result, err := measure(round, side)
-			if err != nil {
-				return nil, err
-			}
-			results[side] = append(results[side], result)
-		}
-	}
-	return results, nil
-}

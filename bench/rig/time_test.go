@@ -3,7 +3,6 @@ package rig
 import (
 	"context"
 	"iter"
-	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -60,16 +59,5 @@ func TestTheFirstAttemptIsAlwaysMade(t *testing.T) {
 		if got := slices.Collect(attempts); !slices.Equal(got, []int{1}) {
 			t.Errorf("%s: got attempts %v, want only the first", name, got)
 		}
-	}
-}
-
-func TestRoundsRotate(t *testing.T) {
-	turn := 0
-	got, err := Rounds(2, 3, func(_, _ int) (int, error) {
-		turn++
-		return turn, nil
-	})
-	if want := [][]int{{1, 6}, {2, 4}, {3, 5}}; err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got the turns %v and error %v, want %v", got, err, want)
 	}
 }
