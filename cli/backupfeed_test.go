@@ -55,7 +55,7 @@ type mockFeed struct {
 
 func newMockFeed(t *testing.T) *mockFeed {
 	f := &mockFeed{t: t, dir: filepath.Join(t.TempDir(), "my backups", "today"), scripts: make(chan string, 16),
-		shards: mockShards, incarnation: "first"}
+		shards: mockShards, incarnation: "first", indexed: api.FormatUniqueFields(nil)}
 
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != api.FeedPath {
@@ -68,11 +68,12 @@ func newMockFeed(t *testing.T) *mockFeed {
 			for field := range r.URL.Query() {
 				if !slices.Contains(f.indexes, field) {
 					w.WriteHeader(http.StatusBadRequest)
-					_, _ = w.Write([]byte(`{"detail":"finding users needs an index"}`))
+					_, _ = w.Write([]byte(`{"detail":"finding users needs an index","code":"no_index"}`))
 					return
 				}
 			}
 			w.Header().Set(api.IndexedHeader, f.indexed)
+			w.Header().Set(api.UniqueHeader, api.FormatUniqueFields(nil))
 			fmt.Fprint(w, `{"count":100}`)
 			return
 		}

@@ -143,7 +143,7 @@ func TestBackupRecordsTheIndexes(t *testing.T) {
 	}
 }
 
-func TestBackupKeepsFieldIndexesThatAnEarlierGatewayOmits(t *testing.T) {
+func TestBackupKeepsFieldIndexesIfTheirHeaderIsMissing(t *testing.T) {
 	t.Parallel()
 	f := newMockFeed(t)
 

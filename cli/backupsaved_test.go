@@ -65,7 +65,8 @@ func TestSavedBackupsRestore(t *testing.T) {
 					q.Method, q.URL.Path = http.MethodGet, "/admin/private"
 					return 0
 				}
-				if strings.HasPrefix(q.URL.Path, "/admin/") && q.URL.Path != api.ErasuresPath { // the fake nodes never answer a request for an index
+				isServed := q.URL.Path == api.ErasuresPath || q.URL.Path == api.PrivatePath
+				if strings.HasPrefix(q.URL.Path, "/admin/") && !isServed { // the fake nodes never answer a request for an index
 					return http.StatusForbidden
 				}
 				return 0

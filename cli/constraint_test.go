@@ -41,7 +41,6 @@ func TestConstraintCommands(t *testing.T) {
 	}{
 		{"list", []any{conflicts}, 0, "attributes.login  conflicts  100 %  6\n\"tandem index " + create},
 		{create + " --dry-run", []any{api.IndexChange{Projection: large}}, 0, "Projected for 1 user,"},
-		{create + " --dry-run", []any{http.StatusBadRequest}, ExitUnreachable, "no dry run for a constraint"},
 		{create, []any{api.IndexChange{Applied: true, Projection: large}, verified}, 0, "warning: too large"},
 		{"create group --dry-run -o json", []any{api.IndexChange{Projection: large}}, 0, "warning: too large"},
 		{create + " --no-wait", []any{changed}, 0, "is enabled"},
@@ -55,7 +54,6 @@ func TestConstraintCommands(t *testing.T) {
 			`"shared":[{"value":"ada\u001b","ids":["a","b","c"]}],"notStrings":["n"]}`},
 		{create, []any{changed, off}, exitConflict, "dropped meanwhile"},
 		{create, []any{changed, http.StatusForbidden}, exitDenied, "the cluster continues"},
-		{create, []any{http.StatusNotFound, emailIndex(0, api.IndexOff, 0)}, ExitUnreachable, "upgrade it"},
 		{drop, []any{changed, withConstraint(3, api.ConstraintDropping), off}, 0, "is dropped"},
 		{drop, []any{changed, verified}, exitConflict, "created again"},
 		{drop, []any{api.IndexChange{Applied: true}, off}, 0, "was not enabled"},

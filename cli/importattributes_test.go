@@ -3,7 +3,6 @@ package cli
 import (
 	"bytes"
 	"io"
-	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,15 +13,6 @@ import (
 	"tandem/internal/api"
 	"tandem/wire"
 )
-
-// withoutReplace returns the URL of a proxy that refuses the operation replace, as a released gateway does.
-func (r *rig) withoutReplace() string {
-	return r.behind(func(q *http.Request) int {
-		body, _ := io.ReadAll(q.Body)
-		q.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(`"op":"replace"`), []byte(`"op":"unknown"`))))
-		return 0
-	})
-}
 
 // storedUser returns a user with its meta.
 func (r *rig) storedUser(id string) (user api.User) {
@@ -109,24 +99,6 @@ func TestATableReplacesOnlyTheAttributesThatItHas(t *testing.T) {
 			t.Errorf("%q %s: found %+v", c.text, c.flags, got)
 		}
 	}
-}
-
-func TestImportWhereReplaceIsMissing(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "a"})
-	old := r.withoutReplace()
-
-	_, output, _ := r.runImport("id,name,email,group\na,n,e,1\nb,n,e,1\n", "--on-conflict=replace", "--gateway", old)
-	if !strings.Contains(output, "1 created, 1 changed, 0 skipped, 0 rejected") || r.storedUser("a").Name != "n" {
-		t.Error(output)
-	}
-
-	code, output, _ := r.runImport("id,name,email,group,meta.created\nc,n,e,1,\n", "--keep-created", "--gateway", old)
-	if code != ExitIncomplete || !strings.Contains(output, "--keep-created needs") || !strings.Contains(output, "--first 1") {
-		t.Errorf("exit code %d: %s", code, output)
-	}
-	r.Must(404, "GET", "/api/user/c", "")
 }
 
 // After a lost response, only a user with the same attributes and the same creation time counts as created.

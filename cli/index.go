@@ -235,7 +235,7 @@ func describeProjection(what string, p *api.IndexProjection) string {
 		binarySize(p.JSONBytes))
 }
 
-// warnOfSpace logs the warning of a projection. A gateway of an earlier release sends none for a constraint.
+// warnOfSpace logs the warning of a projection.
 func warnOfSpace(out printer, p *api.IndexProjection) {
 	if p != nil && p.Warning != "" {
 		fmt.Fprintln(out.Log, "warning:", printable(p.Warning))

@@ -68,8 +68,6 @@ func TestIndexCommands(t *testing.T) {
 		{"create name", []any{small, created, partial(23), partial(24)}, 0, "24 shards, which is enough for queries; db-1"},
 		{"drop name --wait", []any{created, partial(24)}, exitConflict, "created again meanwhile"},
 		{"drop name --wait", []any{created, withName(api.IndexDropping), ready}, 0, "is dropped"},
-		{"create name", []any{http.StatusBadRequest}, 1, "only on email and group; upgrade it"},
-		{"drop name", []any{http.StatusBadRequest}, 1, "only on email and group; upgrade it"},
 	} {
 		code, out, log, _ := commandAgainst(t, "index", c.args, c.responses...)
 		if code != c.code || !strings.Contains(out+log, c.want) {

@@ -100,7 +100,7 @@ func TestNodesCommands(t *testing.T) {
 	opening.Nodes[3].Opening = true
 	unusual := adding
 	unusual.Cluster, unusual.Shards, unusual.TLS = "blue", 48, true
-	plan := api.NodePlan{Replicas: 12, Bytes: 3 << 29, Seconds: 90, EndsDowngrade: true,
+	plan := api.NodePlan{Replicas: 12, Bytes: 3 << 29, Seconds: 90,
 		Space: []api.NodeSpace{{Node: "db-3", Replicas: 12}}}
 
 	gone, kept := withRemoved(nil, "db-3"), withRemoved([]api.Finding{{What: "why", Action: "this"}}, "db-3")
@@ -115,7 +115,7 @@ func TestNodesCommands(t *testing.T) {
 	}{
 		"list": {"list", []any{adding}, 0, []string{"db-3  127.0.0.1:7403  joining  dead", "0 of 12", "1m1s left"}},
 		"dry run": {add + " --dry-run", []any{api.NodeChangeResult{Plan: plan, After: adding}}, 0,
-			[]string{`"dryRun":true`, "12 (1.5 GiB), in about 1m30s", "unknown", "downgraded", "Nothing has changed"}},
+			[]string{`"dryRun":true`, "12 (1.5 GiB), in about 1m30s", "unknown", "Nothing has changed"}},
 		"add": {add, []any{applied(adding)}, 0, []string{`{"action":"add","name":"db-3","address":"127.0.0.1:7403"}`,
 			"tandem-node --name db-3 --join db-0=127.0.0.1:7400,db-1=127.0.0.1:7401,db-2=127.0.0.1:7402 " +
 				"--listen 127.0.0.1:7403 --data DIR\n"}},

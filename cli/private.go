@@ -31,9 +31,9 @@ type privateCommands struct {
 
 // Help returns the details that kong prints for the command.
 func (privateCommands) Help() string {
-	return "A change requires the admin role, and is safe to repeat. While an attribute is private, the nodes refuse " +
-		"gateways and direct clients of earlier releases. Exit code: 0 done, 2 the change has begun but not finished, " +
-		"3 the gateway or the cluster is unavailable, 5 refused, 6 the token is missing or insufficient, 80 invalid flags."
+	return "A change requires the admin role, and is safe to repeat. Exit code: 0 done, 2 the change has begun " +
+		"but not finished, 3 the gateway or the cluster is unavailable, 5 refused, 6 the token is missing or " +
+		"insufficient, 80 invalid flags."
 }
 
 // ProvideClient is called by kong, which passes the result to the subcommand's Run.

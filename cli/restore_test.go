@@ -141,6 +141,8 @@ func TestRefusedTokenExitsWith1(t *testing.T) {
 			w.WriteHeader(http.StatusForbidden)
 		case r.URL.Path == api.ErasuresPath:
 			fmt.Fprint(w, `{"shards":4}`)
+		case r.URL.Path == api.PrivatePath:
+			fmt.Fprint(w, `{"keys":[]}`)
 		case r.URL.Path != api.FeedPath:
 			fmt.Fprint(w, `{"count":0}`)
 		case r.URL.Query().Get("since") == "":

@@ -3,10 +3,8 @@ package cli
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -17,7 +15,6 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/client/httpapi"
-	"tandem/gateway/rest"
 	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
@@ -152,11 +149,8 @@ func TestLargestUsersWithAttributesAreRestored(t *testing.T) {
 func TestTimesThatTheBackupDidNotRecord(t *testing.T) {
 	t.Parallel()
 	f := newMockFeed(t)
-	timed := f.backUp(f.timedLine("copy", 0, "") + caughtUp(1))
-	untimed := f.backUp(withoutMeta(f.users("create", 2, 2, 5, "old")+f.line("update", 2, "u1", "old")) + caughtUp(3))
-	if note := "sends no creation times"; strings.Contains(timed, note) || strings.Count(untimed, note) != 1 {
-		t.Errorf("want one note, in the second run:\n%s%s", timed, untimed)
-	}
+	f.backUp(f.timedLine("copy", 0, "") + caughtUp(1))
+	f.backUp(withoutMeta(f.users("create", 2, 2, 5, "old")+f.line("update", 2, "u1", "old")) + caughtUp(3))
 	user := func(id, created string) string { return "old " + id + "@example.org 7  created " + created }
 
 	target := newRig(t, ample, ample)
@@ -172,52 +166,6 @@ func TestTimesThatTheBackupDidNotRecord(t *testing.T) {
 	want["u2"], want["u3"] = user("u2", longAgo), user("u3", longAgo)
 	target.expectWholeUsers(t, want)
 	target.run(t, 0, "verified", "restore", f.dir, "--resume")
-}
-
-// earlierGateway returns the URL of a gateway that, like release 9d73a358, knows neither replace nor include=meta.
-func earlierGateway(t *testing.T, target *rig) string {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-		if q.URL.Query().Has("include") {
-			w.WriteHeader(http.StatusBadRequest)
-			return
-		}
-		body, _ := io.ReadAll(q.Body)
-		q.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(`"replace"`), []byte(`"unknown"`))))
-		rest.Routes(target.service).ServeHTTP(w, q)
-	}))
-	t.Cleanup(server.Close)
-
-	return server.URL
-}
-
-func TestRestoreWithoutReplace(t *testing.T) {
-	t.Parallel()
-	f := newMockFeed(t)
-	f.backUp(f.users("copy", 0, 2, 10, "old") + f.timedLine("copy", 0, "") + caughtUp(1))
-	f.backUp(f.timedLine("update", 5, `{"role":"admin"}`) + f.users("update", 5, 2, 10, "new") + caughtUp(6))
-
-	for _, isInactive := range []bool{false, true} {
-		target := newRig(t, ample, ample)
-		gateway := earlierGateway(t, target)
-		if isInactive {
-			target.store.Mutex.Lock()
-			target.store.Inactive, gateway = true, target.URL
-			target.store.Mutex.Unlock()
-		}
-		restore := []string{"restore", f.dir, "--gateway", gateway}
-
-		const refusal = "attributes in the backup: 1 (u1)\nnothing was written"
-		expectRun(t, 1, refusal, restore...)
-		expectRun(t, 1, refusal, append(restore, "--overwrite")...)
-		target.expectNames(t, map[string]int{})
-
-		expectRun(t, 0, "the creation time of 1 user cannot be restored", append(restore, atSecond(1))...)
-		target.applyLines(t, `{"op":"delete","user":{"id":"u3"}}`)
-		undo := append(restore, "--overwrite", "--id=u2,u3")
-		expectRun(t, 0, "1 user would be created, 1 changed", append(undo, "--dry-run")...)
-		expectRun(t, 0, "1 user created, 1 changed", undo...)
-		target.expectNames(t, map[string]int{"timed": 1, "old": 6, "new": 2})
-	}
 }
 
 func TestOnlyAttributesRaiseTheFormat(t *testing.T) {
@@ -253,7 +201,7 @@ func TestOnlyAttributesRaiseTheFormat(t *testing.T) {
 	target := newRig(t, ample, ample)
 	target.run(t, 0, "verified", "restore", f.dir, atSecond(2))
 	target.expectWholeUsers(t, map[string]string{"u1": `timed  0 {"a":1} created ` + manifest.FormatTime(mockTime(2))})
-	f.backUp(caughtUp(6))
+	f.backUp(f.timedLine("update", 6, `{"a":2}`) + caughtUp(7))
 	expectFormat(2)
 }
 

@@ -225,7 +225,7 @@ func printChanges(out io.Writer, o api.Overview) {
 // timeOutOfSync reports for how long any shard has had a backup replica that was out of sync.
 func timeOutOfSync(o *api.OneReplicaOverview) string {
 	if o == nil {
-		return "not reported: the nodes are unreachable, or they or the gateway run an older release"
+		return "not reported: the nodes are unreachable"
 	}
 
 	percent := 0.0
@@ -346,7 +346,7 @@ func describeOutOfSync(shards []api.ShardOverview) (texts []string) {
 	return texts
 }
 
-// replicationState describes a shard whose backup is out of sync. A gateway of an earlier release reports no details.
+// replicationState describes a shard whose backup is out of sync.
 func replicationState(s api.ShardOverview) string {
 	switch {
 	case s.Witness != "":

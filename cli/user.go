@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"reflect"
 	"regexp"
@@ -139,15 +138,12 @@ func findOnlyOwner(gateway httpapi.Client, email string) (api.User, error) {
 	selection := "--email " + shell.Quote(email)
 	owners, _, err := httpapi.ReadUsers(gateway, url.Values{"email": {email}, "limit": {"2"}})
 
-	// A filter needs no index. It comes second, because earlier releases reject it.
+	// A filter needs no index. It comes second, because it may scan all users.
 	switch httpapi.ProblemOf(err).Code {
 	case api.CodeNoIndex, api.CodeIndexBuilding, api.CodeNotVerified:
 		filter, _ := api.BindFilter("email=?", []any{email}) // a soughtEmail is valid UTF-8
-		found, _, scanErr := httpapi.ReadUsers(gateway, url.Values{"filter": {filter}, "limit": {"2"}})
-		if httpapi.StatusOf(scanErr) != http.StatusBadRequest {
-			owners, err = found, scanErr
-			selection = "--filter " + shell.Quote(filter)
-		}
+		owners, _, err = httpapi.ReadUsers(gateway, url.Values{"filter": {filter}, "limit": {"2"}})
+		selection = "--filter " + shell.Quote(filter)
 	}
 
 	switch {

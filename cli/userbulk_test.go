@@ -149,21 +149,6 @@ func TestBulkWritesNothingUnconfirmed(t *testing.T) {
 	})
 }
 
-func TestBulkRefusesALaxGateway(t *testing.T) {
-	t.Parallel()
-	gateway := rest.Routes(newBulkRig(t, 1).service)
-	earlier := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-		if q.URL.Query().Get("strict") == "true" {
-			http.Error(w, `{"detail":"invalid","errors":[{"field":"strict","detail":"unknown parameter; …"}]}`, 400)
-		} else {
-			gateway.ServeHTTP(w, q)
-		}
-	}))
-	defer earlier.Close()
-
-	expectRun(t, command.Failed, "upgrade it", "user", "delete", "--filter=id:*", "--yes", "--gateway", earlier.URL)
-}
-
 func TestRepeatedBulkUpdateWritesOnlyTheRest(t *testing.T) {
 	t.Parallel()
 	r := newBulkRig(t, 1500)

@@ -186,10 +186,3 @@ func applyChange(user api.User, job *bulkJob) api.User {
 
 	return user
 }
-
-// isRefused reports whether a gateway has rejected a query's parameter, for a reason that starts with a text.
-func isRefused(err error, parameter, reason string) bool {
-	return slices.ContainsFunc(httpapi.ProblemOf(err).Errors, func(bad api.FieldError) bool {
-		return bad.Field == parameter && strings.HasPrefix(bad.Detail, reason)
-	})
-}

@@ -90,7 +90,7 @@ func describe(ctx context.Context, address string, timeout time.Duration) (d des
 			"needs Options.CertDir? (%w)",
 			address, err)
 	case len(d.nodes.Nodes) == 0:
-		d.err = fmt.Errorf("%s has not joined a cluster yet, or runs a release that is too old", address)
+		d.err = fmt.Errorf("%s has not joined a cluster yet", address)
 	}
 
 	return d

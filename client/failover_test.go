@@ -211,7 +211,7 @@ func TestManySlowWritesAllSucceed(t *testing.T) {
 
 func TestTwoOpenAttemptsAtAWrite(t *testing.T) {
 	missing := func(w http.ResponseWriter, r *http.Request) {
-		const problem = `{"detail":"user a not found"}`
+		const problem = `{"detail":"user a not found","code":"user_not_found"}`
 		if strings.HasSuffix(r.URL.Path, "/batch") {
 			fmt.Fprintf(w, `{"status":404,"problem":%s}`, problem)
 		} else {
@@ -337,8 +337,8 @@ func TestAWriteInDoubtKeepsItsStampAndToken(t *testing.T) {
 	})
 }
 
-func TestABatchGoesWithoutAKeyToAnEarlierGateway(t *testing.T) {
-	c, arrivals := scripted(t, 1, Options{}, respond(400, "", `{"detail":"Idempotency-Key is not supported"}`), hangUp)
+func TestABatchWhoseKeyIsRejectedGoesWithoutOne(t *testing.T) {
+	c, arrivals := scripted(t, 1, Options{}, respond(400, "", `{"detail":"a batch with a key must not have a user twice"}`), hangUp)
 
 	_, err := c.Replace(t.Context(), User{ID: "a"})
 	if first, second := <-arrivals, <-arrivals; first.key == "" || second.key != "" || !errors.Is(err, ErrUncertain) {

@@ -51,7 +51,7 @@ type Query struct {
 	Strict bool
 
 	// NoScan fails with ErrScanRefused instead of scanning for lack of an index. A scan that is only cheaper than the
-	// index still runs. A gateway before v0.9.0 rejects NoScan with ErrInvalid.
+	// index still runs.
 	NoScan bool
 }
 
@@ -63,7 +63,7 @@ type Page struct {
 	Source Source
 }
 
-// Source says what has served a page or a count. A gateway of an earlier release leaves some or all of it empty.
+// Source says what has served a page or a count.
 type Source struct {
 	Kind   string // "unique", "index", "shards" or "scan"
 	Reason string // the stable code of the reason for a scan, such as "missing_index"; "" for the other kinds

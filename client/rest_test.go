@@ -68,7 +68,7 @@ func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
 const (
 	notExecuted = `{"detail":"overloaded"}`
-	mayBeDone   = `{"detail":"db-0 is silent; the write may have been applied or may still be applied later"}`
+	mayBeDone   = `{"detail":"db-0 is silent; the write may have been applied or may still be applied later","code":"uncertain"}`
 )
 
 func TestRetriesKeepTheKeyAndHonourRetryAfter(t *testing.T) {
@@ -100,7 +100,7 @@ func TestASilentGatewayIsLeft(t *testing.T) {
 }
 
 func TestAFailedWriteSaysWhetherItMayHaveBeenApplied(t *testing.T) {
-	missing := respond(404, "", `{"detail":"user a not found"}`)
+	missing := respond(404, "", `{"detail":"user a not found","code":"user_not_found"}`)
 	for name, c := range map[string]struct {
 		responses []http.HandlerFunc
 		class     error
@@ -257,17 +257,9 @@ func TestAQueryHasItsSource(t *testing.T) {
 }
 
 func TestARefusedScanIsNotRepeated(t *testing.T) {
-	const earlierGateway = `{"detail":"invalid","code":"invalid_parameter",` +
-		`"errors":[{"field":"scan","detail":"unknown parameter"}]}`
-
-	for body, want := range map[string]error{
-		`{"detail":"why","code":"scan_refused"}`: ErrScanRefused,
-		earlierGateway:                           ErrInvalid,
-	} {
-		c, _ := scripted(t, 2, Options{}, respond(http.StatusBadRequest, "", body))
-		if _, err := c.Page(t.Context(), Query{Filter: "name=a", NoScan: true}); !errors.Is(err, want) {
-			t.Errorf("%s: got %v, want %v", body, err, want)
-		}
+	c, _ := scripted(t, 2, Options{}, respond(http.StatusBadRequest, "", `{"detail":"why","code":"scan_refused"}`))
+	if _, err := c.Page(t.Context(), Query{Filter: "name=a", NoScan: true}); !errors.Is(err, ErrScanRefused) {
+		t.Errorf("got %v, want %v", err, ErrScanRefused)
 	}
 }
 

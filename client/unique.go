@@ -21,10 +21,7 @@ func (c Client) UniqueFields(ctx context.Context) ([]string, error) {
 	callCtx, release := untilClosed(ctx, t)
 	defer release()
 
-	fields, known, err := httpapi.ReadUniqueFields(httpapi.WithContext(callCtx, t.gateways))
-	if err == nil && !known {
-		return nil, invalid("the gateway does not list the unique fields; upgrade it")
-	}
+	fields, err := httpapi.ReadUniqueFields(httpapi.WithContext(callCtx, t.gateways))
 
 	return fields, publicError(ctx, c.life, err)
 }

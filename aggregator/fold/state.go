@@ -24,7 +24,7 @@ type User struct {
 	Epoch, LSN uint64
 	JSON       string // with the attributes, but without meta
 
-	// In ms since 1970. Both are 0 if the cluster has recorded none, or if the feed's gateway is too old to send them.
+	// In ms since 1970. Both are 0 if the cluster has recorded none.
 	Created, Updated int64
 }
 

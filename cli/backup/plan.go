@@ -49,10 +49,6 @@ type Plan struct {
 	Running  bool          // a backup is running in Dir
 	Sources  []Source      // by shard
 
-	// Plain is for a cluster that takes neither attributes nor creation times. The backup's times then count as not
-	// recorded.
-	Plain bool
-
 	// Erased has the versions that count as deleted, whatever the time.
 	Erased manifest.Erased
 

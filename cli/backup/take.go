@@ -50,7 +50,6 @@ type run struct {
 
 	connected, caughtUp bool // whether this run has ever connected, and has ever caught up
 	failed              bool // a write has failed, so nothing more may be committed
-	untimed             bool // the gateway has sent a user without its times
 	uncommitted         bool
 	committedAt         time.Time // when the last commit ended
 	commitTook          time.Duration
@@ -82,7 +81,6 @@ func Take(ctx context.Context, gateway httpapi.Client, o Options, display progre
 	}
 	defer dir.Close()
 
-	m.Attributes = findAttributes(dir.Root, m)
 	r := run{Options: o, gateway: gateway, display: display, dir: dir.Root, writer: directory.NewWriter(dir.Root, m),
 		committedAt: time.Now()}
 	defer directory.CloseWriter(&r.writer)
@@ -112,23 +110,6 @@ func Take(ctx context.Context, gateway httpapi.Client, o Options, display progre
 	r.Manifest = r.writer.Manifest
 
 	return r.Summary, err
-}
-
-// findAttributes returns the value of Manifest.Attributes. It reads the lines if the manifest does not say.
-func findAttributes(dir *os.Root, m manifest.Manifest) string {
-	if m.Attributes != "" {
-		return m.Attributes
-	}
-
-	for _, f := range manifest.Files(m) {
-		for line, err := range directory.Lines(dir, f, f.Lines) {
-			if err == nil && line.User.Attributes != nil { // earlier releases cannot restore from a damaged file
-				return manifest.SomeAttributes
-			}
-		}
-	}
-
-	return manifest.NoAttributes
 }
 
 // outcome returns the error of a run, or nil if it succeeded. cause is why the run ended, and stopped is whether it was
@@ -189,7 +170,6 @@ func renew(ctx context.Context, r *run) error {
 	}
 	defer dir.Close()
 
-	m.Attributes = findAttributes(dir, m)
 	next := run{Options: Options{Dir: dir.Name(), Interval: r.Interval, Wait: r.Wait}, gateway: r.gateway,
 		display: r.display, dir: dir, writer: directory.NewWriter(dir, m), connected: true, isNext: true}
 	defer directory.CloseWriter(&next.writer)

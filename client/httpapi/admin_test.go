@@ -12,9 +12,9 @@ import (
 
 // An index that is being built counts, and an outage must not be taken for a missing index.
 func TestEnabledIndexesDuringTrouble(t *testing.T) {
-	for detail, want := range map[string][]string{
-		"db-1: the email index is still being built (40% of shard 3)": {"email", "group", "name"},
-		"shard 3 is unavailable": nil,
+	for code, want := range map[string][]string{
+		api.CodeIndexBuilding: {"email", "group", "name"},
+		api.CodeUnavailable:   nil,
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.RawQuery == "" {
@@ -22,13 +22,13 @@ func TestEnabledIndexesDuringTrouble(t *testing.T) {
 				return
 			}
 			w.WriteHeader(http.StatusServiceUnavailable)
-			_, _ = w.Write([]byte(`{"detail":"` + detail + `"}`))
+			_, _ = w.Write([]byte(`{"detail":"why","code":"` + code + `"}`))
 		}))
 		defer server.Close()
 
 		c, _ := New(Flags{Gateway: server.URL}, time.Minute)
 		if got, err := EnabledIndexes(c); !slices.Equal(got, want) || (err != nil) != (want == nil) {
-			t.Errorf("%s: got %q, %v", detail, got, err)
+			t.Errorf("%s: got %q, %v", code, got, err)
 		}
 	}
 }

@@ -239,7 +239,6 @@ func TestCodeOfAProblemOverridesItsDetail(t *testing.T) {
 	for problem, want := range map[*Problem]bool{
 		{Code: "uncertain", Detail: "in other words"}:                   true,
 		{Code: "unavailable", Detail: "the node may still be starting"}: false,
-		{Detail: uncertainWrite}:                                        true,
 	} {
 		if MayBeApplied(failure{status: http.StatusServiceUnavailable, byGateway: true, problem: *problem}) != want {
 			t.Errorf("%+v: want %v", *problem, want)

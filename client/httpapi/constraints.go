@@ -37,7 +37,7 @@ func ForceConstraint(c Client, field string) (api.IndexChange, error) {
 	return decodeChange(send(c, request{method: http.MethodPut, path: path}))
 }
 
-// ProjectConstraint is a dry run of CreateConstraint. A gateway of an earlier release rejects it.
+// ProjectConstraint is a dry run of CreateConstraint.
 func ProjectConstraint(c Client, field string) (api.IndexChange, error) {
 	path := constraintsPath + url.PathEscape(field) + "?dryRun=true"
 	return decodeProjection(send(c, request{method: http.MethodPut, path: path, changesNothing: true}))

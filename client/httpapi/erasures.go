@@ -89,7 +89,10 @@ func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePa
 }
 
 // isUnknownToGateway reports whether the gateway itself, and not a proxy before it, does not know a request's path.
-func isUnknownToGateway(err error) bool { return lacksRoute(err) && ProblemOf(err).Detail != "" }
+func isUnknownToGateway(err error) bool {
+	failed, _ := errors.AsType[failure](err)
+	return failed.noRoute && failed.problem.Detail != ""
+}
 
 // erasuresQuery returns the query for the first page of a shard's erasures that follow a position.
 func erasuresQuery(s int, after shard.Position) url.Values {

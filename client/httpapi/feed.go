@@ -69,8 +69,7 @@ const (
 	ShardCurrent                       // every write that was acknowledged before Checkpoint.Time has been delivered
 )
 
-// StateOf returns the state of a shard in the feed's partition. A gateway of an earlier release reports a shard as
-// current only if all are.
+// StateOf returns the state of a shard in the feed's partition.
 func (b Batch) StateOf(shard int) ShardState {
 	switch at := b.Checkpoint; {
 	case b.Broken != nil, slices.Contains(at.Unavailable, shard):

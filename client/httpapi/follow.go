@@ -115,7 +115,7 @@ type follower struct {
 	query  FeedQuery // Since is the last batch's token
 
 	// asksPrivate means that requests ask for the private attributes. Even for a client that wants them, it is set only
-	// once the feed has shown that there are some. Until then, any token and any gateway's release will do.
+	// once the feed has shown that there are some. Until then, any token will do.
 	asksPrivate bool
 
 	conn      connection

@@ -9,7 +9,6 @@ import (
 	"strconv"
 
 	"tandem/internal/api"
-	"tandem/shard/index"
 )
 
 const indexesPath = "/admin/indexes"
@@ -33,23 +32,7 @@ func decodeIndexes(got reply, err error) (api.ClusterIndexes, error) {
 // CreateIndex enables an index, or with dryRun only estimates its size. In both cases, the result's Projection is set.
 func CreateIndex(c Client, name string, dryRun, force bool) (api.IndexChange, error) {
 	path := fmt.Sprintf("%s/%s?dryRun=%t&force=%t", indexesPath, url.PathEscape(name), dryRun, force)
-	change, err := decodeProjection(send(c, request{method: http.MethodPut, path: path, changesNothing: dryRun}))
-
-	return change, explainUnknownIndex(name, err)
-}
-
-// explainUnknownIndex adds the reason to the error of a gateway that rejects a name which this release accepts.
-func explainUnknownIndex(name string, err error) error {
-	switch {
-	case StatusOf(err) != http.StatusBadRequest, index.CheckName(name) != nil:
-		return err
-	case index.IsNested(name):
-		return fmt.Errorf("the gateway's release has no indexes on nested attributes; upgrade it (%w)", err)
-	case index.IsField(name):
-		return fmt.Errorf("the gateway's release has indexes only on email and group; upgrade it (%w)", err)
-	}
-
-	return err
+	return decodeProjection(send(c, request{method: http.MethodPut, path: path, changesNothing: dryRun}))
 }
 
 func decodeProjection(got reply, err error) (api.IndexChange, error) {
@@ -64,9 +47,7 @@ func decodeProjection(got reply, err error) (api.IndexChange, error) {
 // DropIndex disables an index.
 func DropIndex(c Client, name string) (api.IndexChange, error) {
 	path := indexesPath + "/" + url.PathEscape(name)
-	change, err := decodeChange(send(c, request{method: http.MethodDelete, path: path}))
-
-	return change, explainUnknownIndex(name, err)
+	return decodeChange(send(c, request{method: http.MethodDelete, path: path}))
 }
 
 func decodeChange(got reply, err error) (api.IndexChange, error) {
@@ -79,8 +60,8 @@ func decodeChange(got reply, err error) (api.IndexChange, error) {
 }
 
 // EnabledIndexes returns the names of the indexes that are ready or being built. Unlike Indexes, it needs only the read
-// role, at a gateway of any release: it counts the users with an unlikely value of email and of group, which a gateway
-// refuses if it lacks the index. The other indexes follow, as from IndexedFields.
+// role: it counts the users with an unlikely value of email and of group, which a gateway refuses if it lacks the
+// index. The other indexes follow, from a header of the count of all users.
 func EnabledIndexes(c Client) (names []string, err error) {
 	unlikely := strconv.Itoa(math.MinInt64)
 
@@ -88,16 +69,16 @@ func EnabledIndexes(c Client) (names []string, err error) {
 		path := countPath + "?" + api.EncodeQuery(url.Values{name: {unlikely}})
 		_, err := send(c, request{method: http.MethodGet, path: path, once: true, noLookup: true})
 
-		switch {
-		case err == nil, hasCode(ProblemOf(err), api.CodeIndexBuilding):
+		switch code := ProblemOf(err).Code; {
+		case err == nil, code == api.CodeIndexBuilding:
 			names = append(names, name)
-		case !hasCode(ProblemOf(err), api.CodeNoIndex):
+		case code != api.CodeNoIndex:
 			return nil, err
 		}
 	}
 
 	got, err := send(c, countOnce())
-	fields, _, err := decodeFields(api.IndexedHeader, got, err)
+	fields, err := decodeFields(api.IndexedHeader, got, err)
 	if err != nil {
 		return nil, err
 	}

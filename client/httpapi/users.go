@@ -32,8 +32,7 @@ type Page struct {
 // nextLink finds the next page in a Link header.
 var nextLink = regexp.MustCompile(`<([^>]*)>; rel="next"`)
 
-// WithMeta returns a client that asks for the meta of the users that it reads or writes. A gateway that is too old to
-// have it refuses those requests.
+// WithMeta returns a client that asks for the meta of the users that it reads or writes.
 func WithMeta(c Client) Client {
 	c.meta = true
 

@@ -10,7 +10,7 @@ import (
 )
 
 // clockOffset returns how far a node's wall clock is ahead of ours, in ns, given its reading during a query that has
-// just ended. It returns nil if the node's release reports no time, or if the query was too slow to tell.
+// just ended. It returns nil if there is no reading, or if the query was too slow to tell.
 func clockOffset(reading, asked time.Time) *int64 {
 	took := time.Since(asked)
 	if reading.IsZero() || took > shard.MaxSkew/2 {

@@ -9,16 +9,8 @@ import (
 	"tandem/wire/textapi"
 )
 
-// listConstraints is the text command that lists the unique constraints. Nodes of earlier releases reject it.
+// listConstraints is the text command that lists the unique constraints.
 const listConstraints = "UNIQUE LIST"
-
-// KnowingConstraints returns the survey with only the nodes whose release has unique constraints.
-func KnowingConstraints(survey IndexSurvey) IndexSurvey {
-	isOld := func(r IndexReport) bool { return r.Unique.Constraints == nil }
-	survey.Reports = slices.DeleteFunc(slices.Clone(survey.Reports), isOld)
-
-	return survey
-}
 
 // overviewConstraints returns the state of the constraints for an overview.
 func overviewConstraints(reports []nodeReport, shards []api.ShardOverview) (all []api.ConstraintStatus) {
@@ -65,7 +57,7 @@ func constraintFindings(all []api.ConstraintStatus) (findings []api.Finding) {
 	return findings
 }
 
-// latestList returns the most recent of the nodes' lists. That of a release without constraints comes last.
+// latestList returns the most recent of the nodes' lists. The empty one of a silent node comes last.
 func latestList(lists []textapi.UniqueList) (latest textapi.UniqueList) {
 	for _, list := range lists {
 		if latest.Constraints == nil || list.Revision > latest.Revision {

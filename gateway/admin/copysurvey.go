@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -25,11 +24,10 @@ type CopySurvey struct {
 // copyReport is a node's response to COPIES, which is empty if the node gave none.
 type copyReport struct {
 	textapi.Copies
-	route    peer.Route
-	status   textapi.Status
-	outdated bool  // the node's release lacks the command
-	foreign  bool  // it has another cluster's data
-	err      error // why the query failed
+	route   peer.Route
+	status  textapi.Status
+	foreign bool  // it has another cluster's data
+	err     error // why the query failed
 }
 
 // SurveyCopies queries all nodes concurrently. It skips those that are dead in seen, which come from an overview that
@@ -70,8 +68,7 @@ func queryCopies(cluster Cluster, slot shard.Slot, seen []api.NodeOverview) copy
 		err = fmt.Errorf("%w: another process is at its address: %s", errNotSent, wrong)
 	}
 	if err != nil {
-		return copyReport{route: r.route, outdated: errors.Is(err, errUnknownCommand),
-			foreign: wrong == shard.ForeignData, err: err}
+		return copyReport{route: r.route, foreign: wrong == shard.ForeignData, err: err}
 	}
 
 	return r

@@ -111,7 +111,6 @@ func TestFindingsHaveTheirCauses(t *testing.T) {
 	}
 }
 
-// A gateway of an earlier release sends no causes.
 func TestFindingsWithoutCausesAreNotGrouped(t *testing.T) {
 	o := api.Overview{Findings: []api.Finding{degraded("a", "b"), degraded("c", "d")}}
 	const want = "2 problems; 0 users in 0 shards\n\nPROBLEMS\n- a\n  to do: b\n- c\n  to do: d\n"
@@ -255,7 +254,6 @@ func TestQuantileIgnoresEarlierValues(t *testing.T) {
 func TestEventsThatMayFillTheDiskAreReported(t *testing.T) {
 	for events, want := range map[string]bool{
 		`{}`:                                      false,
-		`{"bytes":500}`:                           false, // an earlier release does not report its room
 		`{"bytes":400,"room":450}`:                false,
 		`{"bytes":450,"room":400}`:                true,
 		`{"bytes":900,"room":-50}`:                true,
@@ -277,7 +275,7 @@ func TestEventsThatMayFillTheDiskAreReported(t *testing.T) {
 	}
 }
 
-// A node gets the same advice for its codes as one of an earlier release does for its phrases.
+// The advice depends on the codes of a node, and not on its words.
 func TestAdviceMatchesReason(t *testing.T) {
 	rejected := func(in shard.Misfit) readiness.NodeStatus {
 		return readiness.NodeStatus{Learnt: true, Refused: map[string]string{"node db-2": string(in) + ": details"}}
@@ -301,16 +299,16 @@ func TestAdviceMatchesReason(t *testing.T) {
 		"a valid certificate":             {rejected(shard.OtherCertificate), 1},
 		"more than half of the nodes run": {readiness.NodeStatus{}, 3},
 	} {
-		released := textapi.Status{Refused: c.status.Refused}
-		coded := textapi.Status{Refused: c.status.Refused, Cause: new(readiness.CauseOf(c.status))}
+		worded := textapi.Status{Refused: c.status.Refused, Cause: readiness.CauseOf(c.status)}
+		coded := worded
 		for _, check := range readiness.NodeChecks(c.status) {
 			if check.Reason != "" {
-				released.Checks = append(released.Checks, textapi.CheckResult{Name: check.Name, Reason: check.Reason})
+				worded.Checks = append(worded.Checks, textapi.CheckResult{Name: check.Name, Reason: check.Reason})
 				coded.Checks = append(coded.Checks, textapi.CheckResult{Name: check.Name, Reason: "reworded"})
 			}
 		}
 
-		for _, status := range []textapi.Status{released, coded} {
+		for _, status := range []textapi.Status{worded, coded} {
 			set, reports := &router.ViewSet{}, make([]nodeReport, 3)
 			set.Topology.Slots = slices.Repeat([]shard.Slot{{Status: shard.SlotActive}}, 3)
 			for i := range c.nodes {
@@ -348,7 +346,7 @@ func TestAFormerStoreIsReportedOnce(t *testing.T) {
 			{Status: textapi.Status{Ready: true, Refused: map[string]string{c.peer: c.rejection},
 				Checks: []textapi.CheckResult{{Name: "peers"}}}},
 			{Status: textapi.Status{Ready: true}},
-			{Status: textapi.Status{Node: "db-2", Cause: new(readiness.CauseReplaced), LeftOut: c.leftOut,
+			{Status: textapi.Status{Node: "db-2", Cause: readiness.CauseReplaced, LeftOut: c.leftOut,
 				Refused: map[string]string{"to node db-0": "store: …"},
 				Checks:  []textapi.CheckResult{{Name: "views"}, {Name: "shards"}, {Name: "peers"}}}},
 		}
@@ -379,7 +377,7 @@ func TestAConnectedLeaderNeedNotServe(t *testing.T) {
 	set := &router.ViewSet{Nodes: make([]router.Node, 2), Views: []shard.View{{Backup: 1, InSync: true}}}
 	for name, leader := range map[string]nodeReport{
 		"no replica": {},
-		"a new store": {Status: textapi.Status{Cause: new(readiness.CauseNoMember)},
+		"a new store": {Status: textapi.Status{Cause: readiness.CauseNoMember},
 			Shards: []replicaStatus{{Role: "leader"}}},
 		"a former role": {Shards: []replicaStatus{{Role: "backup", Stalled: true}}},
 	} {

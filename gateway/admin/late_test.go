@@ -32,7 +32,7 @@ func TestLateRequestsAreBlamedOnlyOnRepeatedDelaysAtTheSameTime(t *testing.T) {
 		{name: "a quota explains the waits", status: busy + "," + throttled, late: often,
 			want: []string{"db-1 was throttled by its quota of 0.3 CPUs"}},
 
-		{name: "an earlier release", status: `"cpu": {"bulkShare": 1}`, late: often},
+		{name: "no delays reported", status: `"cpu": {"bulkShare": 1}`, late: often},
 		{name: "no late request", status: busy + "," + throttled, gateway: often},
 		{name: "late at other times", status: busy, late: []int64{5, 15, 25}},
 		{name: "one long pause", status: `"delays": {"cpuSecondsAgo": [1], "diskSecondsAgo": [0, 1]}`,

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"tandem/internal/api"
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/wire/textapi"
 )
@@ -23,34 +22,27 @@ func TestLossAdvice(t *testing.T) {
 	witness := has(shard.CopyIntact, 0, 0)
 	witness.Copies.Copies[0].Suffix = shard.Position{Epoch: 1, LSN: 100}
 	lost, stopped := has(shard.CopyIntact, 0, 0), copyReport{}
-	lost.Member, lost.SetAside = 2*member, 1
+	lost.Member = 2 * member
 	unknown, replaced, leftOut := has(shard.CopyUnknown, 0, 0), has(shard.CopyIntact, 95, 95), has(shard.CopyIntact, 95, 95)
 	replaced.Member, replaced.Dir = 3*member+2, "data"
 	leftOut.LeftOut, leftOut.Dir = true, "data"
 	ruined := has(shard.CopyCorrupt, 100, 5)
 
-	for want, c := range map[string]struct {
-		reports []copyReport
-		version uint64
-	}{
-		"Shards:[] Next:[]": {[]copyReport{lost, older, witness}, 6},
-		"MinLostWrites:10 LastWritesOnly:false Acceptable:true":          {[]copyReport{lost, stranded, witness}, 6},
-		"db-0 has set aside 1 store":                                     {[]copyReport{lost, stranded, witness}, 6},
-		"start db-2 with its data; only if":                              {[]copyReport{lost, older, stopped}, 6},
-		"for good, use an empty directory":                               {[]copyReport{lost, stopped, witness}, 6},
-		"wait while the nodes find out":                                  {[]copyReport{has(shard.CopyUnmeasured, 0, 0), stranded, witness}, 6},
-		"stop db-1, run `tandem-node accept-loss":                        {[]copyReport{ruined, has(shard.CopyCorrupt, 90, 80), witness}, 6},
-		"stop db-0, run `tandem-node accept-loss":                        {[]copyReport{lost, stranded, witness}, 5},
-		"stop all nodes, run `tandem-node recover":                       {[]copyReport{ruined, stranded, witness}, 5},
-		"only if you cannot, run `tandem accept-loss --shards 0 --force": {[]copyReport{unknown, stranded, witness}, 6},
-		"Remedy:revive": {[]copyReport{lost, replaced, witness}, 6},
-		"`tandem-node export --shards 0 data FILE`": {[]copyReport{leftOut, stranded, witness}, 6},
-		"upgrade them before":                       {[]copyReport{ruined, {outdated: true}, witness}, 5},
+	for want, reports := range map[string][]copyReport{
+		"Shards:[] Next:[]": {lost, older, witness},
+		"MinLostWrites:10 LastWritesOnly:false Acceptable:true":          {lost, stranded, witness},
+		"start db-2 with its data; only if":                              {lost, older, stopped},
+		"for good, use an empty directory":                               {lost, stopped, witness},
+		"wait while the nodes find out":                                  {has(shard.CopyUnmeasured, 0, 0), stranded, witness},
+		"stop db-1, run `tandem-node accept-loss":                        {ruined, has(shard.CopyCorrupt, 90, 80), witness},
+		"only if you cannot, run `tandem accept-loss --shards 0 --force": {unknown, stranded, witness},
+		"Remedy:revive": {lost, replaced, witness},
+		"`tandem-node export --shards 0 data FILE`": {leftOut, stranded, witness},
 	} {
-		for i := range c.reports {
-			c.reports[i].route.Name = fmt.Sprint("db-", i)
+		for i := range reports {
+			reports[i].route.Name = fmt.Sprint("db-", i)
 		}
-		survey := CopySurvey{reports: c.reports, Latest: &textapi.Copies{Version: c.version,
+		survey := CopySurvey{reports: reports, Latest: &textapi.Copies{Version: shard.NewestVersion,
 			Members:  []uint64{member, member, member},
 			Replaced: []uint64{replaced.Member},
 			Views:    []shard.View{{Backup: 1, Witness: shard.Witness{Node: 2, Named: 1}}}}}
@@ -73,7 +65,7 @@ func TestADoubtfulReplicaRisksLittleOnlyIfItHadAllWrites(t *testing.T) {
 		doubtful := shard.KnownCopy{Health: shard.CopyIntact, At: shard.Position{Epoch: 1, LSN: 9}, Doubtful: true}
 		reports := []copyReport{{Copies: textapi.Copies{Member: member, Copies: []shard.KnownCopy{doubtful}}}, {}}
 		reports[0].route.Name, reports[1].route.Name = "db-0", "db-1"
-		survey := CopySurvey{reports: reports, Latest: &textapi.Copies{Version: capability.OnlineLoss,
+		survey := CopySurvey{reports: reports, Latest: &textapi.Copies{
 			Members: []uint64{member, member}, Views: []shard.View{view}}}
 
 		advice := lossFindings(survey, JudgeCopies(survey), []int{0})[0].Action

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"tandem/internal/api"
-	"tandem/internal/capability"
 	"tandem/internal/shell"
 	"tandem/shard"
 )
@@ -22,17 +21,10 @@ const (
 
 	foreignAdvice = "the nodes have another cluster's data than this gateway has served: start them with their own " +
 		"data directories. If you have replaced the cluster, or a recovery has said so, restart this gateway instead"
-
-	outdatedAdvice = "start every stopped node with its data. Nodes of an earlier release cannot report their copies, " +
-		`so upgrade them before you accept a loss, or follow "Accept data loss" in docs/troubleshooting.md`
 )
 
 // CopySilence returns why a survey allows no verdict, and what to do.
 func CopySilence(survey CopySurvey) string {
-	if slices.ContainsFunc(survey.reports, func(r copyReport) bool { return r.outdated }) {
-		return "the copies cannot be compared: " + outdatedAdvice
-	}
-
 	hasOwn := slices.ContainsFunc(survey.reports, func(r copyReport) bool { return r.status.Node != "" })
 	if !hasOwn && slices.ContainsFunc(survey.reports, func(r copyReport) bool { return r.foreign }) {
 		return foreignAdvice
@@ -59,7 +51,7 @@ func lossFindings(survey CopySurvey, verdicts []LossReport, shards []int) (findi
 			}
 			copies = append(copies, c.Role+" "+c.Node+": "+c.Health)
 		}
-		f := api.Finding{Severity: api.HealthDown, Action: lossAction(v, verdicts, survey.Latest.Version),
+		f := api.Finding{Severity: api.HealthDown, Action: lossAction(v, verdicts),
 			What: "no reachable copy of shards " + theShards + " is known to have all writes (" +
 				strings.Join(copies, ", ") + ")"}
 
@@ -77,56 +69,38 @@ func lossFindings(survey CopySurvey, verdicts []LossReport, shards []int) (findi
 	return findings
 }
 
-// lossAction returns the advice for the verdict v, which is one of all. version is the active protocol version.
-func lossAction(v LossReport, all []LossReport, version uint64) string {
-	const offline = "stop %s, run `tandem-node accept-loss --data DIR %s--dry-run` on its directory, run it again " +
-		"without --dry-run, and start it"
-
+// lossAction returns the advice for the verdict v, which is one of all.
+func lossAction(v LossReport, all []LossReport) string {
 	condition, force := v.condition, ""
 	if len(v.Absent) > 0 {
 		force = "--force "
 	}
 
-	// On a new store, the offline command gives all shards of its node to their backups, so it must suit them all.
-	suitsAll := v.leader.Health == string(shard.CopyLost)
-	for _, other := range all {
-		hasOtherLeader := other.view.Leader != v.view.Leader
-		keepsBackup := other.Remedy == string(shard.Promote) && other.Keep.Role == "backup" && len(other.Absent) == 0
-		suitsAll = suitsAll && (hasOtherLeader || keepsBackup)
-	}
 	isUnmeasured := func(c api.ShardCopy) bool { return c.Health == string(shard.CopyUnmeasured) }
 	hasBestSpare := func(other LossReport) bool { return other.choice.Best != nil }
 
-	// The cases are in four groups. No remedy can be trusted while a node cannot report its copy. Next come the remedies
-	// that can be applied now, and then the reasons to wait or to prepare a node. What remains is a cluster that is too
-	// old to accept a loss online, for which stopping one node is better than stopping all.
-	switch remedy := shard.Remedy(v.Remedy); {
-	case v.outdated:
-		return outdatedAdvice
-	case remedy == shard.Salvage:
-		return condition + fmt.Sprintf(offline, v.Keep.Node, "--shards "+theShards+" ") + "; then check the status again"
-	case isOnline(v, version):
+	// First come the remedies that can be applied now, and then the reasons to wait or to prepare a node.
+	switch {
+	case shard.Remedy(v.Remedy) == shard.Salvage:
+		return condition + "stop " + v.Keep.Node + ", run `tandem-node accept-loss --data DIR --shards " + theShards +
+			" --dry-run` on its directory, run it again without --dry-run, and start it; then check the status again"
+	case isOnline(v):
 		return condition + "run `tandem accept-loss --shards " + theShards + " " + force + "--dry-run`, which shows " +
 			"what is lost, and run it again without --dry-run"
 	case slices.ContainsFunc(v.Copies, isUnmeasured):
 		return "wait while the nodes find out how much of their corrupt or set-aside copies can be read"
-	case remedy == shard.Await && v.choice.Best != nil && v.choice.Obstacle == "":
+	case v.choice.Best != nil && v.choice.Obstacle == "":
 		return "keep " + v.best.Store + " on " + v.best.Node + ", which has the best copy; follow any advice for other " +
 			"shards, and check the status again"
 	case len(v.silent) > 0:
 		return condition + "use an empty directory, and check the status again"
-	case remedy == shard.Await && !slices.ContainsFunc(all, hasBestSpare):
+	case !slices.ContainsFunc(all, hasBestSpare):
 		return condition + "give any node whose store was replaced or left out an empty directory, and keep the former " +
 			"one, whose users `tandem-node export DIR FILE` reads. Wait until one of the new stores has joined, and " +
 			"check the status again"
-	case remedy == shard.Await:
-		return condition + "wait until one of the new stores has joined, and check the status again"
-	case suitsAll:
-		return condition + fmt.Sprintf(offline, v.leader.Node, "")
 	}
 
-	return fmt.Sprintf("%s%s. That needs --allow-loss; a running cluster can choose a copy only from protocol "+
-		"version %d on", condition, recoverAdvice, capability.OnlineLoss)
+	return condition + "wait until one of the new stores has joined, and check the status again"
 }
 
 // lossCondition returns what to try before a verdict's remedy, as the start of a sentence that the remedy

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -67,24 +66,11 @@ func TestAWaitingOperationSaysWhatToDo(t *testing.T) {
 		cluster := api.ClusterNodes{Shards: 1, Nodes: []api.ClusterNode{{Name: "db-1", Up: c.up}}, Operation: o,
 			Ring: []string{"db-0", "db-1", "db-2", "db-3"}}
 
-		o.Stalled, o.Action = findStall(cluster, map[int]shardFacts{0: {lagging: "db-1", repair: repairStatus{Waits: c.waits}}})
+		repair := repairStatus{Waits: c.waits, NoRoom: c.waits == space.NoRoomToStage}
+		o.Stalled, o.Action = findStall(cluster, map[int]shardFacts{0: {lagging: "db-1", repair: repair}})
 		MarkIdle(o, &api.NodeOperation{Idle: stalledAfter})
 		if !strings.Contains(o.Stalled+o.Action, want) || o.Action == "" {
 			t.Errorf("got the stall %q with the advice %q, want %q", o.Stalled, o.Action, want)
-		}
-	}
-}
-
-func TestOnlyAReleasedNodesWordsShowALackOfRoom(t *testing.T) {
-	for response, want := range map[string]bool{
-		`{"waits":"other words","noRoom":true}`:                  true,
-		`{"waits":"other words"}`:                                false,
-		`{"waits":"` + space.NoRoomToStage + `","noRoom":false}`: false,
-		`{"waits":"` + space.NoRoomToStage + `"}`:                true,
-	} {
-		var repair repairStatus
-		if err := json.Unmarshal([]byte(response), &repair); err != nil || lacksRoom(repair) != want {
-			t.Errorf("%s: got %t, %v; want %t", response, lacksRoom(repair), err, want)
 		}
 	}
 }

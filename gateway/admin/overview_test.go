@@ -72,7 +72,7 @@ func TestOnlySettingsThatDifferAreListed(t *testing.T) {
 
 func TestStatusShowsTheTimeOnOneReplica(t *testing.T) {
 	const (
-		old       = `{"ready":true}`
+		starting  = `{"started":false}`
 		restarted = `{"oneReplica":{"since":"2026-01-02T03:07:00Z","observedSeconds":20,"seconds":8}}`
 		longest   = `{"oneReplica":{"since":"2026-01-02T03:04:00Z","observedSeconds":200,"seconds":5}}`
 	)
@@ -81,8 +81,8 @@ func TestStatusShowsTheTimeOnOneReplica(t *testing.T) {
 		statuses [3]string
 		want     []string
 	}{
-		"mixed releases": {[3]string{old, longest, restarted}, []string{"TIME OUT OF SYNC  5.0 s, 2.50 % of", "counted by db-1"}},
-		"an old release": {[3]string{old, old, old}, []string{"TIME OUT OF SYNC  not reported"}},
+		"one is starting":  {[3]string{starting, longest, restarted}, []string{"TIME OUT OF SYNC  5.0 s, 2.50 % of", "counted by db-1"}},
+		"all are starting": {[3]string{starting, starting, starting}, []string{"TIME OUT OF SYNC  not reported"}},
 	} {
 		members := []proc.Member{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}}
 		reports := make([]nodeReport, 3)
@@ -110,6 +110,8 @@ func TestStatusShowsTheTimeOnOneReplica(t *testing.T) {
 
 func TestNodesWithoutReplicasRaiseOnlyRealAlarms(t *testing.T) {
 	check := func(name, reason string) []api.CheckResult { return []api.CheckResult{{Name: name, Reason: reason}} }
+	causes := map[string]readiness.Cause{readiness.NoMember: readiness.CauseNoMember,
+		readiness.StartRetried: readiness.CauseDiskError, shard.StoreReplaced: readiness.CauseReplaced}
 	for name, c := range map[string]struct {
 		membership, state string
 		checks            []api.CheckResult
@@ -128,11 +130,9 @@ func TestNodesWithoutReplicasRaiseOnlyRealAlarms(t *testing.T) {
 		"leaves a bad disk":   {"leaving", stateSuspect, check("disk", "hangs"), "", api.HealthOK},
 	} {
 		n := api.NodeOverview{Name: "db-3", Membership: c.membership, State: c.state, FailingChecks: c.checks}
-		var status textapi.Status
 		for _, failing := range c.checks {
-			status.Checks = append(status.Checks, textapi.CheckResult(failing))
+			n.Cause = causes[failing.Reason]
 		}
-		n.Cause = causeOf(status)
 		markStandby(&n, api.NodeHealth{Mismatch: c.mismatch})
 
 		health, findings := diagnose(&api.Overview{Nodes: []api.NodeOverview{{Name: "db-0", State: stateLive}, n}}, CopySurvey{}, nil)

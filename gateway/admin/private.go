@@ -12,14 +12,10 @@ import (
 
 // PrivateSurvey is the result of asking all nodes once about the private attributes.
 type PrivateSurvey struct {
-	Latest  shard.Private         // the most recent list; valid only if KnowsPrivate
+	Latest  shard.Private         // the most recent list; valid only if Nodes has a report
 	Reports []shard.PrivateReport // by node number
 	Nodes   IndexSurvey           // names only the nodes that can take a change, and the silent ones
 }
-
-// KnowsPrivate reports whether a node has told the survey which attributes are private. A node's list is never nil,
-// even if it has no keys.
-func KnowsPrivate(survey PrivateSurvey) bool { return survey.Latest.Keys != nil }
 
 // privateReply holds a node's responses.
 type privateReply struct {
@@ -35,17 +31,15 @@ func SurveyPrivate(cluster Cluster) PrivateSurvey {
 		Nodes: IndexSurvey{cluster: cluster, start: time.Now()}}
 
 	for node, r := range askEach(slots, func(slot shard.Slot) privateReply { return queryPrivate(cluster, slot) }) {
-		switch slot := slots[node]; {
-		case slot.Status == shard.SlotEmpty:
+		slot := slots[node]
+		if slot.Status == shard.SlotEmpty {
 			continue
-		case errors.Is(r.err, errUnknownCommand): // nothing can be private beside such a release
-			r.list.Keys = []string{} // not nil, so that it counts for KnowsPrivate
-		case r.err != nil:
+		}
+		if r.err != nil {
 			survey.Nodes.Silent = append(survey.Nodes.Silent, api.NodeFailure{Node: slot.Name, Reason: r.err.Error()})
 			continue
-		default:
-			survey.Nodes.Reports = append(survey.Nodes.Reports, IndexReport{slot: slot})
 		}
+		survey.Nodes.Reports = append(survey.Nodes.Reports, IndexReport{slot: slot})
 
 		if r.list.Revision >= survey.Latest.Revision {
 			survey.Latest = shard.Private{Revision: r.list.Revision, Keys: r.list.Keys}

@@ -91,7 +91,7 @@ func purgeNode(cluster Cluster, slot shard.Slot, id string) purgeReport {
 
 	wrong := shard.WrongOccupant(occupant(status), expectedOccupant(cluster, slot.Name))
 	switch {
-	case errors.Is(err, errRejected): // the node has not opened its data yet, or its release has no PURGE
+	case errors.Is(err, errRejected): // the node has not opened its data yet
 		p.State, p.Detail = space.PurgeFailed, err.Error()+hint
 	case err != nil:
 		p.State, p.Detail = purgeUnreachable, err.Error()+hint

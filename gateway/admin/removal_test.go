@@ -120,7 +120,7 @@ func TestARemovedNodesDirectoryIsDeletableOnlyIfNothingNeedsIt(t *testing.T) {
 		"a dropped copy":       {withAside(textapi.AsideCopy{Path: "dropped"}), "export dropped FILE"},
 		"lost writes":          {withAside(textapi.AsideCopy{LostWrites: true}), "lost acknowledged writes"},
 		"a former store":       {responding("STATUS", formerStore), "a former store"},
-		"an earlier release":   {responding("COPIES", map[string]string{"error": "unknown command"}), "does not say"},
+		"a rejection":          {responding("COPIES", map[string]string{"error": "still starting"}), "does not say"},
 	} {
 		r := newRemovalRig(t, false)
 		c.arrange(r)

@@ -59,9 +59,7 @@ func ProjectSpace(survey IndexSurvey) api.IndexProjection {
 // sampledBytes returns the size of an index or of a constraint's reservations, for the users of a sample.
 func sampledBytes(sample textapi.IndexSample, name string) uint64 {
 	field, isUnique := strings.CutSuffix(name, shard.UniqueSuffix)
-	_, counted := sample.Exempt[field] // an earlier release does not say how many users have an attribute
-	canEstimate := sample.Users > 0 && (counted || field == shard.EmailField)
-	if !isUnique || !canEstimate {
+	if !isUnique || sample.Users == 0 {
 		return sample.Indexes[name]
 	}
 

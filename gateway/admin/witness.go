@@ -33,13 +33,10 @@ func addReplication(s *api.ShardOverview, v shard.View, nodes []router.Node, rep
 
 		// The leader's report comes first, and so takes precedence.
 		if s.Replication == "" {
-			s.Replication = cmp.Or(r.Replication, shard.ReplicationAlone)
+			s.Replication = r.Replication
 			s.Witness = r.Witness
 			s.Since = r.Since
 			s.WhyAlone = r.WhyAlone
-		}
-		if r.Replication == "" && s.Replication == shard.ReplicationAlone {
-			s.WhyAlone = cmp.Or(s.WhyAlone, "a replica runs a release without witnesses")
 		}
 		s.NoTakeover = cmp.Or(s.NoTakeover, r.NoTakeover)
 	}

@@ -39,8 +39,6 @@ func TestStatusShowsWitnesses(t *testing.T) {
 			"1 with one replica and a witness, 0 with one replica,", "2026-01-02 03:04:05: witnessed by db-2", "do not stop db-0 or db-2"}},
 		"alone": {[3]nodeReport{report(replicaStatus{Role: "leader", Epoch: 5, Replication: "alone", WhyAlone: "why"})},
 			"alone", api.HealthDegraded, []string{"0 with two replicas, 1 with one replica,", "alone: why", "one replica, on db-0"}},
-		"a released leader": {[3]nodeReport{report(replicaStatus{Role: "leader", Epoch: 5})}, "alone",
-			api.HealthDegraded, []string{"alone: a replica runs a release without witnesses", "one replica, on db-0"}},
 		"the witness is not ready": {[3]nodeReport{report(waiting)}, "witnessed", api.HealthDown, []string{
 			"db-0 does not serve shards 0: the backup db-1 is out of sync, and the witness db-2 is not ready",
 			"make sure that db-2 or db-1 runs"}},

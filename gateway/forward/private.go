@@ -9,15 +9,8 @@ import (
 	"tandem/shard"
 )
 
-// Hides reports whether a reply is from a copy that lacks exactly the private attributes. An aggregator of an earlier
-// release does not say what it hides, so its reply passes only if no attribute has ever been private.
-func Hides(r Reply, private shard.Private) bool {
-	if r.private == nil {
-		return private.Revision == 0
-	}
-
-	return r.private[0] == api.JoinKeys(private.Keys)
-}
+// Hides reports whether a reply is from a copy that lacks exactly the private attributes.
+func Hides(r Reply, private shard.Private) bool { return r.private == api.JoinKeys(private.Keys) }
 
 // Lagging names the aggregators that may still have private attributes, which they would serve to a gateway that is cut
 // off from the nodes (rule R87).

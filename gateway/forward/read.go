@@ -35,7 +35,7 @@ type Reply struct {
 	// counts.
 	Disconnected bool
 
-	private []string // the values of api.PrivateHeader
+	private string // the value of api.PrivateHeader
 }
 
 // Usable reports whether the reply has the user, or says that there is none.
@@ -119,7 +119,7 @@ func send(a *Aggregator, method, path string, timeout time.Duration) (Reply, err
 		ETag:         response.Header.Get("Etag"),
 		Body:         body,
 		Disconnected: response.Header.Get(api.DisconnectedHeader) != "",
-		private:      response.Header[api.PrivateHeader],
+		private:      response.Header.Get(api.PrivateHeader),
 	}, nil
 }
 
@@ -136,8 +136,6 @@ func checkResponder(a *Aggregator, response *http.Response, ours uuid.UUID) erro
 	case partition != a.partition:
 		return mismatchError{fmt.Errorf("the aggregator has --partition %s, but its position in --aggregators requires %s",
 			partition, a.partition)}
-	case response.Header.Get(api.AttributesHeader) == "":
-		return mismatchError{errors.New("the aggregator runs a release that drops attributes; upgrade it")}
 	case theirs == "" || ours == uuid.Nil:
 		return errStarting
 	case theirs != ours.String():

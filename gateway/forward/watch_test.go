@@ -36,10 +36,6 @@ func TestEachStateOfAnAggregatorIsReported(t *testing.T) {
 		if partition == "" {
 			panic(http.ErrAbortHandler)
 		}
-		partition, isOld := strings.CutPrefix(partition, "old ")
-		if !isOld {
-			w.Header().Set(api.AttributesHeader, "true")
-		}
 		w.Header().Set(api.PartitionHeader, partition)
 		w.Header().Set(api.IncarnationHeader, cluster.String())
 	})) // never closed, because the pool would go on probing whichever server got its port
@@ -52,7 +48,6 @@ func TestEachStateOfAnAggregatorIsReported(t *testing.T) {
 	for _, step := range []struct{ partition, logs, state string }{
 		{"", "cannot use an aggregator", api.AggregatorUnreachable},
 		{"1/2", "the aggregator has --partition 1/2", api.AggregatorMismatched},
-		{"old 0/1", "a release that drops attributes", api.AggregatorMismatched},
 		{"0/1", "reading from an aggregator", api.AggregatorUp},
 	} {
 		end := time.After(logInterval / 2) // fail if a warning is postponed by logInterval
@@ -76,7 +71,6 @@ func TestStaleAggregatorIsReportedAndStillAsked(t *testing.T) {
 	var isStale atomic.Bool
 	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set(api.PartitionHeader, "0/1")
-		w.Header().Set(api.AttributesHeader, "true")
 		w.Header().Set(api.IncarnationHeader, cluster.String())
 		if isStale.Load() {
 			w.Header().Set(api.DisconnectedHeader, "true")

@@ -47,7 +47,6 @@ func newAggregatorRig(t *testing.T, deadline time.Duration) *aggregatorRig {
 
 	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		w.Header().Set(api.PartitionHeader, "0/1")
-		w.Header().Set(api.AttributesHeader, "true")
 		w.Header().Set(api.IncarnationHeader, cluster.String())
 		if request.URL.Path == "/readyz" {
 			return
@@ -172,7 +171,6 @@ func TestReadsFallBackToTheShard(t *testing.T) {
 		"without a feed":    {status: 200, header: http.Header{api.DisconnectedHeader: {"true"}}},
 		"another partition": {status: 404, header: http.Header{api.PartitionHeader: {"1/3"}}},
 		"another cluster":   {status: 404, header: http.Header{api.IncarnationHeader: {uuid.NewString()}}},
-		"an old release":    {status: 200, header: http.Header{api.AttributesHeader: nil}},
 		"another server":    {status: 404, header: http.Header{api.PartitionHeader: nil}},
 	} {
 		asked := r.set(reply)

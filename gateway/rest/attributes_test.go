@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 	"net/http/httptest"
@@ -16,7 +15,6 @@ import (
 
 	"tandem/gateway/gatewaytest"
 	"tandem/internal/api"
-	"tandem/internal/capability"
 	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/wire"
@@ -236,40 +234,22 @@ func TestAttributesCountTowardsTheSizeAfterTheMerge(t *testing.T) {
 	r.mustHave("a", ofSize("b", room))
 }
 
-func TestAttributesAndReplaceNeedTheirProtocol(t *testing.T) {
-	t.Parallel()
-	inactive := newRig(t, ample, ample/2)
-	inactive.store.Mutex.Lock()
-	inactive.store.Inactive = true
-	inactive.store.Mutex.Unlock()
-
-	for _, r := range []*rig{inactive, newRig(t, ample, ample/2).withNodesOf(capability.AttributeFrames - 1)} {
-		r.Must(201, "POST", "/api/user", withAttributes("a", "{}"))
-
-		for _, method := range []string{"POST", "PUT"} {
-			got := r.Must(422, method, "/api/user", withAttributes("a", `{"role":"admin"}`))
-			if !strings.Contains(got.Body, `{"field":"attributes","detail":"`+api.InactiveDetail) {
-				t.Errorf("%s: got %s", method, got.Body)
-			}
-		}
-		r.mustLine(422, lineOf("update", withAttributes("a", `{"role":"admin"}`)), "attributes")
-		r.mustLine(422, lineOf("replace", put("a")), "op")
-
-		r.mustHave("a", "")
-		if meta := r.metaOf("a"); meta.ETag == "" || cmp.Or(meta.Created, meta.Updated) != "" {
-			t.Errorf("got %+v, want an ETag and no times", meta)
-		}
-	}
-}
-
-func TestUnsupportedWriteWithAnOpenAttemptCanBeRetried(t *testing.T) {
-	for uncertain, want := range map[int]int{0: 422, 2: 503} {
+func TestUnsupportedWriteIsRefusedUnlessAnAttemptIsOpen(t *testing.T) {
+	for _, c := range []struct {
+		op        wire.Op
+		uncertain int
+		want      string
+	}{
+		{wire.Replace, 0, api.CodeNeedsUpgrade}, {wire.Replace, 2, api.CodeUncertain},
+		{wire.Erase, 0, api.CodeChangeRefused}, {wire.Erase, 2, api.CodeUncertain},
+	} {
 		var op router.Operation
+		op.Message.Op = c.op
 		op.Outcome.Err = fmt.Errorf("%w: %w", router.ErrRejected, router.ErrUnsupported)
-		op.Outcome.UncertainAttempts = uncertain
+		op.Outcome.UncertainAttempts = c.uncertain
 
-		if got := outcomeResponse("a", &op, 200, api.Include{}, nil).status; got != want {
-			t.Errorf("with %d uncertain attempts: got %d, want %d", uncertain, got, want)
+		if got := outcomeResponse("a", &op, 200, api.Include{}, nil).code; got != c.want {
+			t.Errorf("%v with %d uncertain attempts: got %s, want %s", c.op, c.uncertain, got, c.want)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestConstraintStates(t *testing.T) {
 	}
 
 	if got := list(); len(got.Unique) != 0 || len(got.Unreachable) != 0 {
-		t.Errorf("nodes of an earlier release: got %+v, want no constraint and no unreachable node", got)
+		t.Errorf("at first: got %+v, want no constraint and no unreachable node", got)
 	}
 
 	shared := textapi.Walk{Shard: 0, Done: true, Conflicts: 1,
@@ -62,15 +62,12 @@ func TestConstraintChanges(t *testing.T) {
 		}
 	}
 
-	expect(409, "PUT", "email", "upgrade them")
-
 	done := textapi.IndexResult{Revision: 2, Changed: true}
-	fake.SetScript(script{"UNIQUE LIST": textapi.UniqueList{Constraints: []textapi.Constraint{}},
-		"UNIQUE CREATE attributes.näme": done, "UNIQUE DROP email": done,
-		"UNIQUE CREATE email": textapi.IndexResult{Code: textapi.Refused, Error: "at most 4"}}, r.nodes[1])
-	expect(200, "PUT", "attributes.n%C3%A4me", `"revision":2`, "db-1: UNIQUE CREATE attributes.näme")
-	expect(200, "DELETE", "email", `"changed":true`, "db-1: UNIQUE DROP email")
-	expect(409, "PUT", "email", "at most 4", "db-1: UNIQUE CREATE email")
+	fake.SetScript(script{"UNIQUE CREATE attributes.näme": done, "UNIQUE DROP email": done,
+		"UNIQUE CREATE email": textapi.IndexResult{Code: textapi.Refused, Error: "at most 4"}}, r.nodes...)
+	expect(200, "PUT", "attributes.n%C3%A4me", `"revision":2`, "db-0: UNIQUE CREATE attributes.näme")
+	expect(200, "DELETE", "email", `"changed":true`, "db-0: UNIQUE DROP email")
+	expect(409, "PUT", "email", "at most 4", "db-0: UNIQUE CREATE email")
 	expect(400, "PUT", "group", "expected email or attributes.KEY")
 	expect(400, "DELETE", "attributes.a%0Ab", "without white space")
 }
@@ -92,15 +89,21 @@ func TestConstraintsAndEventsBeyondTwiceTheDataGetAWarning(t *testing.T) {
 			"UNIQUE CREATE email": textapi.IndexResult{Changed: true}}, r.nodes...)
 	}
 
-	list() // these nodes reject UNIQUE SAMPLE, as released ones do
+	sample := func(field string, exempt uint64) {
+		fake.SetScript(script{"UNIQUE SAMPLE " + field: textapi.IndexSample{Users: 10, JSON: 1000, Stored: 400,
+			Indexes: map[string]uint64{"group": 500}, Exempt: map[string]uint64{field: exempt}}}, r.nodes...)
+	}
+
+	list()
+	sample("email", 0)
+	sample("attributes.rare", 10)
 	expect("unique/email?dryRun=true", 2.2, "drop email --unique")
 	expect("unique/email", 2.2, "drop email --unique", "db-0: UNIQUE CREATE email")
 	expect("unique/attributes.rare?dryRun=true", 0.8, "")
 	r.Must(400, "PUT", "/admin/unique/email?dryRun=1", "")
 	r.Must(400, "DELETE", "/admin/unique/email?dryRun=true", "")
 
-	fake.SetScript(script{"UNIQUE SAMPLE attributes.rare": textapi.IndexSample{Users: 10, JSON: 1000, Stored: 400,
-		Indexes: map[string]uint64{"group": 500}, Exempt: map[string]uint64{"attributes.rare": 9}}}, r.nodes...)
+	sample("attributes.rare", 9)
 	expect("unique/attributes.rare?dryRun=true", 0.94, "")
 
 	list(textapi.Constraint{Field: "email", State: api.ConstraintVerified})
@@ -114,6 +117,6 @@ func TestConstraintsAndEventsBeyondTwiceTheDataGetAWarning(t *testing.T) {
 		"events": map[string]int{"bytes": 720e6}}}, r.nodes[0])
 	expect("indexes/email", 2.6, "--event-retention-mb", "db-0: INDEX CREATE email")
 
-	fake.SetScript(script{"INDEX SAMPLE": fake.NoResponse}, r.nodes...)
+	fake.SetScript(script{"UNIQUE SAMPLE email": fake.NoResponse}, r.nodes...)
 	expect("unique/email", 0, "", "db-0: UNIQUE CREATE email")
 }

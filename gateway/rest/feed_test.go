@@ -219,27 +219,6 @@ func TestFeedSkipsUnavailableShards(t *testing.T) {
 	}
 }
 
-func TestFeedNeedsUpgradedNodes(t *testing.T) {
-	r := newRig(t, ample, ample/2)
-	for i, n := range r.nodes {
-		n.Mutex.Lock()
-		n.MaxVersion = 3
-		n.Mutex.Unlock()
-		n.SetIncarnation(n.Incarnation) // closes the connections
-
-		if i == 0 {
-			r.readFeed("")
-		}
-	}
-
-	for end := time.Now().Add(fake.MaxWait); time.Now().Before(end); {
-		if got := r.Do("GET", api.FeedPath+"?since=now", ""); got.Status == 501 && strings.Contains(got.Body, "upgrade") {
-			return
-		}
-	}
-	t.Error("the feed never returned 501")
-}
-
 // The fast path cannot stream, so it must hand a feed request to net/http, even if it has the request's headers cached.
 func TestFeedAfterAPlainRequest(t *testing.T) {
 	r := newRig(t, ample, ample/2)

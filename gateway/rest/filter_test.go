@@ -13,7 +13,6 @@ import (
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/internal/api"
-	"tandem/internal/capability"
 	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/admit"
@@ -155,22 +154,6 @@ func TestAMissingIndexNamesItsCommand(t *testing.T) {
 		n.SetHook(rejectWith(wire.NoIndex, "dropped", wire.ListBy))
 	}
 	r.Must(400, "GET", "/api/user?group=1", "")
-}
-
-func TestOutdatedNodesGetNoFilter(t *testing.T) {
-	t.Parallel()
-	r := newIndexedRig(t)
-	old := r.withNodesOf(capability.IndexFrames - 1)
-
-	for _, path := range filteredPaths {
-		got := old.Must(400, "GET", path+"?email=a", "").Body
-		if !strings.Contains(got, "tandem index create email") || !strings.Contains(got, "upgraded") {
-			t.Errorf("%s: %s", path, got)
-		}
-	}
-	if n := r.sent(wire.CountBy); n > 0 {
-		t.Errorf("the nodes received %d filters", n)
-	}
 }
 
 func TestABackfillIsAvoidedOrReported(t *testing.T) {

@@ -115,11 +115,8 @@ func TestIndexChangesTryTheOtherNodes(t *testing.T) {
 	fake.SetScript(script{"INDEX DROP email": fake.NoResponse}, r.nodes[0])
 	expect(503, "DELETE", `may still take effect, and is safe to repeat","code":"uncertain"`)
 
-	fake.SetScript(script{"INDEX LIST": textapi.IndexList{Unsupported: "needs protocol 4"}}, r.nodes...)
-	expect(409, "PUT", "needs protocol 4")
-
-	fake.SetScript(script{"INDEX LIST": map[string]string{"error": `unknown command "INDEX"`}}, r.nodes...)
-	expect(503, "PUT", "db-0: its release has no indexes")
+	fake.SetScript(script{"INDEX LIST": map[string]string{"error": "still starting"}}, r.nodes...)
+	expect(503, "PUT", "db-0: the node rejects the request: still starting")
 }
 
 // listing returns the script of a node with four replicas of 100 users each, which also lists some field indexes.
@@ -198,53 +195,18 @@ func TestARefusedFieldIndexChangesNothing(t *testing.T) {
 	}
 	estimates := script{"INDEX ESTIMATE name": textapi.IndexSample{}, "INDEX ESTIMATE attributes.0": textapi.IndexSample{}}
 
-	for says, c := range map[string]struct {
-		node   int
-		script script
-	}{
-		"at most 8":        {0, listing(0, 8, eight...)},
-		"needs protocol 9": {0, script{"INDEX LIST": textapi.IndexList{Revision: 1, FieldsUnsupported: "needs protocol 9"}}},
-		"db-2 runs a release": {2, script{
-			"INDEX ESTIMATE name": map[string]string{"error": `INDEX needs an action, found "ESTIMATE name"`}}},
-	} {
-		r.setIndexes(1, true, textapi.IndexReplica{})
-		fake.SetScript(estimates, r.nodes...)
-		fake.SetScript(c.script, r.nodes[c.node])
-
-		for _, query := range []string{"?dryRun=true", "?force=true"} {
-			if body := r.Must(409, "PUT", indexesPath+"/name"+query, "").Body; !strings.Contains(body, says) {
-				t.Errorf("%s: got %s, want %q", query, body, says)
-			}
-		}
-		if lines := r.realChanges(); lines != nil {
-			t.Errorf("%s: sent %q", says, lines)
-		}
-	}
-
+	r.setIndexes(1, true, textapi.IndexReplica{})
+	fake.SetScript(estimates, r.nodes...)
 	fake.SetScript(listing(0, 8, eight...), r.nodes[0])
-	r.Must(200, "PUT", indexesPath+"/attributes.0?dryRun=true", "") // one of the eight is no ninth
 
-	fake.SetScript(script{"INDEX DROP name": textapi.IndexResult{Code: textapi.Invalid, Error: "unknown"}}, r.nodes...)
-	if body := r.Must(409, "DELETE", indexesPath+"/name", "").Body; !strings.Contains(body, "upgrade all nodes") {
-		t.Errorf("a drop on an earlier release: got %s", body)
-	}
-}
-
-func TestANestedIndexIsRefusedUntilAllNodesCanHaveIt(t *testing.T) {
-	const name, estimate = "attributes.a.b", "INDEX ESTIMATE attributes.a.b"
-	r := newNodesRig(t)
-
-	for says, first := range map[string]script{
-		"needs protocol 10": {"INDEX LIST": textapi.IndexList{Revision: 1, NestedUnsupported: "needs protocol 10"}},
-		"db-0 runs a release that has no indexes on nested": {
-			estimate: map[string]string{"error": "unknown index: a nested value cannot have an index"}},
-	} {
-		r.setIndexes(1, true, textapi.IndexReplica{})
-		fake.SetScript(script{estimate: textapi.IndexSample{}}, r.nodes...)
-		fake.SetScript(first, r.nodes[0])
-
-		if body := r.Must(409, "PUT", indexesPath+"/"+name+"?dryRun=true", "").Body; !strings.Contains(body, says) {
-			t.Errorf("got %s, want %q", body, says)
+	for _, query := range []string{"?dryRun=true", "?force=true"} {
+		if body := r.Must(409, "PUT", indexesPath+"/name"+query, "").Body; !strings.Contains(body, "at most 8") {
+			t.Errorf("%s: got %s, want the limit", query, body)
 		}
 	}
+	if lines := r.realChanges(); lines != nil {
+		t.Errorf("sent %q", lines)
+	}
+
+	r.Must(200, "PUT", indexesPath+"/attributes.0?dryRun=true", "") // one of the eight is no ninth
 }

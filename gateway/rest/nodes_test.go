@@ -98,7 +98,7 @@ func TestADryRunShowsThePlanAndChangesNothing(t *testing.T) {
 
 	got := decodeAs[api.NodeChangeResult](t, r.add(200, true))
 	plan := got.Plan
-	if got.Applied || plan.Replicas != 3 || plan.Bytes != 24<<20 || plan.Seconds <= 0 || !plan.EndsDowngrade ||
+	if got.Applied || plan.Replicas != 3 || plan.Bytes != 24<<20 || plan.Seconds <= 0 ||
 		len(plan.Notes) != 0 || len(plan.Space) != 1 || *plan.Space[0].FreeBytes != 1<<40 {
 		t.Errorf("got %+v", got)
 	}
@@ -185,10 +185,10 @@ func TestAChangeIsCheckedBeforeItIsMade(t *testing.T) {
 			409, "shard 1 would move"},
 		"a disputed shard stays": {all(script{"SHARDS": []script{{"shard": 5, "role": "backup", "differs": "2 users"}}}),
 			200, `"applied":true`},
-		"refused":            {all(failure(textapi.Refused)), 409, "because"},
-		"invalid":            {all(failure(textapi.Invalid)), 400, "because"},
-		"unavailable":        {all(failure(textapi.Unavailable)), 503, "nothing has changed"},
-		"an earlier release": {all(script{"NODES": script{"error": `unknown command "NODES"`}}), 503, "upgrade it"},
+		"refused":     {all(failure(textapi.Refused)), 409, "because"},
+		"invalid":     {all(failure(textapi.Invalid)), 400, "because"},
+		"unavailable": {all(failure(textapi.Unavailable)), 503, "nothing has changed"},
+		"starting":    {all(script{"NODES": script{"error": "still starting"}}), 503, "db-0: still starting"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newNodesRig(t)

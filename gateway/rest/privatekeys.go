@@ -48,11 +48,8 @@ func changePrivate(service *Service, c *call) response {
 
 	// Record the change in the cluster.
 	survey := admin.SurveyPrivate(clusterOf(service))
-	switch {
-	case !admin.KnowsPrivate(survey):
+	if len(survey.Nodes.Reports) == 0 {
 		return problem(api.CodeUnavailable, admin.PrivateSilence(survey))
-	case len(survey.Nodes.Reports) == 0:
-		return problem(api.CodeChangeRefused, "the nodes' release has no private attributes; upgrade them")
 	}
 
 	result := admin.SendIndexChange(survey.Nodes, command+c.pathID)
@@ -88,7 +85,7 @@ func changePrivate(service *Service, c *call) response {
 			return jsonResponse(api.PrivateKeys{Keys: survey.Latest.Keys})
 		case time.Now().After(deadline):
 			return problem(api.CodeUncertain, "the change is recorded, but not confirmed by "+strings.Join(waiting, ", ")+
-				"; repeat it once they are available and run this release")
+				"; repeat it once they are available")
 		}
 	}
 }

@@ -177,23 +177,6 @@ func (r *rig) unhurried() *rig {
 	return &other
 }
 
-// withNodesOf returns a second gateway, to which the nodes offer at most the given protocol version.
-func (r *rig) withNodesOf(version uint64) *rig {
-	for _, n := range r.nodes {
-		n.Mutex.Lock()
-		n.MaxVersion = version
-		n.Mutex.Unlock()
-	}
-
-	other := r.another(r.service.Router.Config, r.service.Router.Members)
-	other.Client = gatewaytest.Client{T: r.T, Handler: Routes(other.service)}
-	for i := range r.nodes {
-		other.await(i, true)
-	}
-
-	return other
-}
-
 // idLedBy returns a user id whose shard is led by the given node.
 func (r *rig) idLedBy(node int, prefix string) string {
 	for i := 0; ; i++ {

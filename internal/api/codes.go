@@ -35,7 +35,6 @@ const (
 	CodeClientLimit          = "client_limit"
 	CodeHeadersTooLarge      = "headers_too_large"
 	CodeInternal             = "internal"
-	CodeNoFeed               = "no_feed"
 	CodeUnsupportedTransfer  = "unsupported_transfer"
 	CodeUnavailable          = "unavailable"
 	CodeOverloaded           = "overloaded"
@@ -77,7 +76,6 @@ var CodeStatuses = map[string]int{
 	CodeClientLimit:          http.StatusTooManyRequests,
 	CodeHeadersTooLarge:      http.StatusRequestHeaderFieldsTooLarge,
 	CodeInternal:             http.StatusInternalServerError,
-	CodeNoFeed:               http.StatusNotImplemented,
 	CodeUnsupportedTransfer:  http.StatusNotImplemented,
 	CodeUnavailable:          http.StatusServiceUnavailable,
 	CodeOverloaded:           http.StatusServiceUnavailable,

@@ -12,7 +12,6 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
@@ -37,9 +36,6 @@ const maxSurplusErrors = 3
 
 // TooLongDetail is the error for a name and an email that together exceed the limit.
 var TooLongDetail = fmt.Sprintf("expected at most %d bytes of UTF-8 in name and email together", shard.MaxText)
-
-// InactiveDetail is the error for attributes, or for the operation replace, until the cluster supports them.
-var InactiveDetail = fmt.Sprintf("needs protocol version %d, which is not active yet", capability.Attributes)
 
 const nullAttributesDetail = "null is not allowed; omit the attributes to keep them, or set single keys to null to " +
 	"remove those. A replace removes all, and so does null in a PATCH of the type application/merge-patch+json"

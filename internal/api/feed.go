@@ -36,7 +36,6 @@ const (
 	OpError      = "error"      // the last line of a feed that cannot continue
 
 	// OpPrivate names the private attributes. It is the first line if there are any, and comes again when they change.
-	// A backup of an earlier release stops at this unknown kind, instead of storing users without their secrets.
 	OpPrivate = "private"
 )
 
@@ -79,7 +78,7 @@ type FeedLine struct {
 type FeedProblem struct {
 	Status int    `json:"status"`
 	Detail string `json:"detail"`
-	Code   string `json:"code"` // empty from a gateway of an earlier release
+	Code   string `json:"code"`
 }
 
 // DecodeFeedLine decodes one line of the feed. The result shares no memory with the line. Unknown fields and kinds of

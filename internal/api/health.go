@@ -42,7 +42,7 @@ const (
 // The headers of an aggregator's responses, besides IncarnationHeader. A gateway passes DisconnectedHeader on.
 const (
 	PartitionHeader    = "Tandem-Partition"    // the aggregator's --partition, as INDEX/COUNT
-	AttributesHeader   = "Tandem-Attributes"   // "true"; absent if the aggregator's release drops attributes
+	AttributesHeader   = "Tandem-Attributes"   // "true"; a gateway of v0.10.0 requires it
 	DisconnectedHeader = "Tandem-Disconnected" // "true" if the user's shard is stale; on /readyz, if any shard is
 )
 
@@ -65,7 +65,7 @@ const (
 	AggregatorUp          = "up"
 	AggregatorStarting    = "starting" // the aggregator or the gateway does not know its cluster yet
 	AggregatorUnreachable = "unreachable"
-	AggregatorMismatched  = "mismatched" // the server has the wrong partition, cluster or release, or is no aggregator
+	AggregatorMismatched  = "mismatched" // the server has the wrong partition or cluster, or is no aggregator
 )
 
 // AggregatorOverview is the state of one entry of --aggregators, as the gateway sees it.

@@ -131,7 +131,7 @@ type NodePlan struct {
 	Bytes    uint64      `json:"bytes"`
 	Seconds  float64     `json:"seconds"`
 	Space    []NodeSpace `json:"space"`
-	// EndsDowngrade means that after the change, no node can be downgraded to an earlier release.
+	// EndsDowngrade is always false. The API's schema requires it.
 	EndsDowngrade bool     `json:"endsDowngrade"`
 	Notes         []string `json:"notes"`
 }

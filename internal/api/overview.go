@@ -13,8 +13,8 @@ type Finding struct {
 	What     string `json:"what"`
 	Action   string `json:"action"`
 
-	// Cause is the same for all findings of one problem, of which the first is its headline. A finding without a cause,
-	// as are all those of a gateway before v0.9.0, is a problem of its own.
+	// Cause is the same for all findings of one problem, of which the first is its headline. A finding without a cause
+	// is a problem of its own.
 	Cause string `json:"cause,omitempty"`
 }
 

@@ -21,7 +21,7 @@ type PrivateKeys struct {
 const AddPrivate = "add include=private"
 
 // PrivateHeader is the header in which an aggregator names the private attributes that it lacks, in the form of
-// JoinKeys. An earlier release does not send it.
+// JoinKeys.
 const PrivateHeader = "Tandem-Private"
 
 // JoinKeys encodes a list of private attributes for a header, as in "password+token". Two results are equal only if

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"errors"
 	"net/url"
 	"strings"
 )
@@ -15,8 +16,8 @@ const IndexedHeader = "Tandem-Indexed"
 // whether the email has an index.
 const NoLookupHeader = "Tandem-No-Lookup"
 
-// noUniqueFields stands for an empty list, so that the header is never empty. A client, such as httpapi.UniqueFields,
-// can then tell a cluster without such fields from a gateway of an earlier release, which sends no header.
+// noUniqueFields stands for an empty list, so that the header is never empty. A client can then tell a cluster
+// without such fields from a response that has lost the header.
 const noUniqueFields = "none"
 
 // FormatUniqueFields returns the value of UniqueHeader.
@@ -33,10 +34,12 @@ func FormatUniqueFields(fields []string) string {
 	return strings.Join(escaped, ",")
 }
 
-// ParseUniqueFields is the inverse of FormatUniqueFields. It also returns no fields for a missing header, so a caller
-// to whom the difference matters must check for "" itself.
+// ParseUniqueFields is the inverse of FormatUniqueFields.
 func ParseUniqueFields(header string) ([]string, error) {
-	if header == "" || header == noUniqueFields {
+	switch header {
+	case "":
+		return nil, errors.New("it is missing; a proxy may have removed it")
+	case noUniqueFields:
 		return nil, nil
 	}
 	list, err := url.PathUnescape(header) // no field has a comma

@@ -166,7 +166,7 @@ func watchOpening(wiring *bus.Wiring, peer int, slot shard.Slot, done <-chan str
 		if !bus.Connected(wiring.Links, peer) {
 			status, _ = bus.QueryPeer(wiring, slot) // a peer that does not respond is not opening
 		}
-		isStuck := status.Cause != nil && *status.Cause != ""
+		isStuck := status.Cause != ""
 		wiring.Replaying[peer].Store(new(status.Opening && !isStuck))
 	}
 }

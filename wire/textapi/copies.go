@@ -4,9 +4,8 @@ import "tandem/shard"
 
 // Copies is the response to COPIES: what a node has of each shard, and the cluster state as far as it knows it.
 type Copies struct {
-	Member   uint64            `json:"member"`   // the id of the node's store, which need not be one of Members
-	Copies   []shard.KnownCopy `json:"copies"`   // by shard
-	SetAside int               `json:"setAside"` // the number of stores that the node has set aside
+	Member uint64            `json:"member"` // the id of the node's store, which need not be one of Members
+	Copies []shard.KnownCopy `json:"copies"` // by shard
 
 	Dir     string  `json:"dir,omitempty"`     // the data directory
 	LeftOut bool    `json:"leftOut,omitempty"` // the store has met a recovery that it predates

@@ -20,7 +20,7 @@ import (
 // users or restorable times when it extends it.
 const Format = 4
 
-// A backup has the lowest format that holds it, so that earlier releases can still use it.
+// A backup has the lowest format that holds it, so that the release before this one can still use it.
 const (
 	plainFormat   = 1 // without attributes and constraints
 	publicFormat  = 2 // without private attributes

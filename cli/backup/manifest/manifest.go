@@ -30,8 +30,7 @@ type Manifest struct {
 	// Erased only grows, even if a recovered cluster has lost some of its erasures.
 	Erased Erased `json:"erased,omitempty"`
 
-	// Attributes says whether a line has ever had attributes. It is empty if a release that does not know them wrote
-	// the manifest. Such a release may still have stored some, because it keeps the feed's lines as they are.
+	// Attributes decides the format. Unless it is SomeAttributes, the lines of an old backup may still have some.
 	Attributes string `json:"attributes,omitempty"`
 }
 

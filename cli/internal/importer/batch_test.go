@@ -10,7 +10,7 @@ import (
 	"tandem/client/httpapi"
 )
 
-func uniqueEmail() ([]string, bool, error) { return []string{"email"}, true, nil }
+func uniqueEmail() ([]string, error) { return []string{"email"}, nil }
 
 func TestLinesWithOneUniqueValueKeepTheirOrder(t *testing.T) {
 	t.Parallel()

@@ -18,11 +18,10 @@ import (
 )
 
 // Auth0 exports a database account that is linked to another one only among that one's identities, but its hash under
-// its own id. The filter has a range because older nodes lack starts_with.
+// its own id.
 const (
-	linkedFilter = `attributes.identities.provider:"auth0" AND ` +
-		`NOT (attributes.user_id>="auth0|" AND attributes.user_id<"auth0}")`
-	linkedPage = 1000
+	linkedFilter = `attributes.identities.provider:"auth0" AND NOT starts_with(attributes.user_id,"auth0|")`
+	linkedPage   = 1000
 
 	unknownAccount = "no user has the account %.60q; import that user first; if it is linked to another account, " +
 		"that one needs its identities, and no other password"

@@ -99,7 +99,7 @@ func Run(std command.Streams, given Flags) error {
 
 	defer runtime.KeepAlive(proc.Ballast())
 	pool := startSenders(ctx, senders, gateway, flags)
-	askUnique := func() ([]string, bool, error) { return httpapi.UniqueFields(httpapi.WithContext(ctx, gateway)) }
+	askUnique := func() ([]string, error) { return httpapi.UniqueFields(httpapi.WithContext(ctx, gateway)) }
 	go cutBatches(ctx, readInput(ctx, in, gateway, flags, tempDir, pool.Notes), askUnique, flags, pool.Batches)
 
 	start := time.Now()

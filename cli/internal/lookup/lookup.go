@@ -54,7 +54,7 @@ func Open(gateway httpapi.Client, name string) (Field, error) {
 	if shard.CheckField(name) != nil {
 		return Field{}, errors.New("expected email, or a unique attribute such as attributes.username")
 	}
-	constraints, _, err := httpapi.ReadUniqueFields(gateway)
+	constraints, err := httpapi.ReadUniqueFields(gateway)
 	if err != nil {
 		return Field{}, err
 	}

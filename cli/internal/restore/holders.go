@@ -39,7 +39,7 @@ func findHolders(ctx context.Context, j job, values []uniques.Value,
 
 // withOptions returns refused values as the cluster's constraints compare them. A refusal names only the field.
 func withOptions(gateway httpapi.Client, values []uniques.Value) (compared []uniques.Value, err error) {
-	names, _, err := httpapi.ReadUniqueFields(gateway)
+	names, err := httpapi.ReadUniqueFields(gateway)
 	for _, v := range values {
 		compared = append(compared, uniques.Under(names, v))
 	}

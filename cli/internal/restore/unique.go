@@ -80,9 +80,9 @@ func warnOfMissingConstraints(j job) {
 		return
 	}
 
-	present, known, _ := httpapi.UniqueFields(j.gateway) // an undo of some users must work while a shard is down
+	present, err := httpapi.UniqueFields(j.gateway) // an undo of some users must work while a shard is down
 	for _, field := range recorded {
-		if known && !slices.Contains(present, field) {
+		if err == nil && !slices.Contains(present, field) {
 			fmt.Fprintf(j.Log, "warning: %s was unique at that time, but the cluster has no such constraint; to create "+
 				"it, run\n  %s\n", progress.Printable(field), constraintCommand(field, targetFlags(j)))
 		}

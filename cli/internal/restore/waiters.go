@@ -62,7 +62,7 @@ func planSwaps(ctx context.Context, j job, pairs []backup.Pair, display progress
 
 	var fields []string
 	err := bulk.KeepTrying(ctx, func() (err error) {
-		fields, _, err = httpapi.UniqueFields(j.gateway)
+		fields, err = httpapi.UniqueFields(j.gateway)
 		return err
 	})
 	if err != nil {
