@@ -81,6 +81,6 @@ func newParser(set *settings) *kong.Kong {
 		"version":     "bench " + proc.Build(),
 	}
 
-	return kong.Must(set, kong.Name(proc.Program()), proc.Envars("TANDEM_BENCH"), kong.UsageOnError(), vars,
+	return kong.Must(set, kong.Name(proc.Program()), kong.DefaultEnvars("TANDEM_BENCH"), kong.UsageOnError(), vars,
 		kong.Description("Runs and measures Tandem from the outside. "+check.ExitHelp))
 }

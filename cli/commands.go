@@ -107,7 +107,7 @@ func Run(args []string, in io.Reader, out, log io.Writer) int {
 
 // grammarOptions configures the parser of the subcommands.
 func grammarOptions(out, log io.Writer) []kong.Option {
-	return []kong.Option{kong.Name(proc.Program()), kong.Description(description), proc.Envars("TANDEM"),
+	return []kong.Option{kong.Name(proc.Program()), kong.Description(description), kong.DefaultEnvars("TANDEM"),
 		kong.Writers(out, log), kong.Vars{"version": versionLine()}, valueDecoder(parseUserID),
 		valueDecoder(parseExactText), valueDecoder(parseDecimal), valueDecoder(parseEntityTag),
 		valueDecoder(parseSoughtEmail), valueDecoder(parseNewNode), valueDecoder(parseBackupDir),

@@ -26,7 +26,6 @@ import (
 type indexCommands struct {
 	httpapi.Flags
 	outputFlags
-	JSON bool `name:"json" help:"The same as --output json." hidden:"" env:"-"`
 
 	List   indexListFlags   `cmd:"" help:"Show each index and unique constraint, with its progress."`
 	Create indexCreateFlags `cmd:"" help:"Create an index or a unique constraint, and by default wait until it is ready."`
@@ -50,7 +49,7 @@ func (index indexCommands) ProvideClient(parsed *kong.Context) (httpapi.Client, 
 
 // ProvidePrinter is like ProvideClient, for the chosen output format.
 func (index indexCommands) ProvidePrinter(std command.Streams) printer {
-	return printer{std, index.JSON || index.Output == "json"}
+	return printer{std, index.Output == "json"}
 }
 
 // indexListFlags are the flags of "tandem index list".

@@ -47,7 +47,7 @@ func TestIndexCommands(t *testing.T) {
 		want      string // text that must appear in the output or the log
 	}{
 		{"list", []any{emailIndex(3, api.IndexBuilding, 12)}, 0, "email  building  25 %  12 of 48        3.0 MiB\ngroup  off "},
-		{"list --json", []any{ready}, 0, `"state":"ready"`},
+		{"list -o json", []any{ready}, 0, `"state":"ready"`},
 		{"list", []any{http.StatusForbidden}, exitDenied, "token"},
 		{"create email --dry-run", []any{small, ready}, 0, "and 3.0 KiB in all.\n"},
 		{"create email", []any{large}, exitConflict, "2.50 times the 2.0 KiB"},

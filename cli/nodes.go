@@ -58,7 +58,7 @@ type changeFlags struct {
 
 // waitFlags say whether a command waits for the work that it has started in the cluster.
 type waitFlags struct {
-	Wait   *bool `help:"Show progress until the change has finished." aliases:"watch" xor:"mode" env:"-"`
+	Wait   *bool `help:"Show progress until the change has finished." xor:"mode" env:"-"`
 	NoWait bool  `help:"Exit once the change has begun." xor:"mode" env:"-"`
 }
 
@@ -85,7 +85,7 @@ func parseNewNode(text string) (newNode, error) {
 
 // nodesListFlags are the flags of "tandem nodes list".
 type nodesListFlags struct {
-	Watch   bool `help:"Show progress until the running operation has finished." aliases:"wait" env:"-"`
+	Watch   bool `help:"Show progress until the running operation has finished." env:"-"`
 	Removed bool `help:"Also say whether the data directories of removed nodes can be deleted." env:"-"`
 }
 

@@ -127,7 +127,7 @@ func TestNodesCommands(t *testing.T) {
 		"set-address": {"set-address db-1 localhost:1", []any{applied(clusterOf(1, nil, three...))}, 0,
 			[]string{`{"action":"set-address","node":"db-1","address":"localhost:1"}`, "with its data directory"}},
 
-		"watch a drain": {"drain db-3 --watch", []any{applied(draining), drained, gone}, 0,
+		"watch a drain": {"drain db-3 --wait", []any{applied(draining), drained, gone}, 0,
 			[]string{"db-3 can be stopped and its data directory deleted"}},
 		"a handover after a drain": {"drain db-3 --wait", []any{applied(draining), drained, kept, gone}, 0,
 			[]string{"db-3 can be stopped and its data directory deleted"}},
@@ -148,7 +148,7 @@ func TestNodesCommands(t *testing.T) {
 			[]string{"stalled: the disk is full", "Finished: add db-3"}},
 		"watch past a restart": {"list --watch", []any{adding, http.StatusInternalServerError, hangUp,
 			clusterOf(2, nil, four...)}, 0, []string{"retrying", "Finished: add db-3"}},
-		"cancelled": {add + " --watch", []any{applied(adding), undoing, clusterOf(3, nil, three...), gone}, exitCancelled,
+		"cancelled": {add + " --wait", []any{applied(adding), undoing, clusterOf(3, nil, three...), gone}, exitCancelled,
 			[]string{"undo add db-3", "Cancelled: add db-3", "db-3 can be stopped"}},
 		"cancelled between two polls": {"list --watch", []any{adding, clusterOf(3, nil, three...), gone}, exitCancelled, nil},
 		"watch a cancellation": {"cancel --wait", []any{applied(undoing), clusterOf(3, nil, three...), gone}, 0,
@@ -204,7 +204,7 @@ func TestNodesPrintsOnlyJSONToStandardOutput(t *testing.T) {
 	t.Parallel()
 	adding := clusterOf(1, &api.NodeOperation{Kind: "add", Joining: "db-3"}, "db-0", "db-3")
 
-	code, out, log, _ := commandAgainst(t, "nodes", "add db-3=127.0.0.1:7403 --watch -o json", applied(adding), adding,
+	code, out, log, _ := commandAgainst(t, "nodes", "add db-3=127.0.0.1:7403 --wait -o json", applied(adding), adding,
 		clusterOf(2, nil, "db-0", "db-3"))
 	if code != 0 || strings.Count(out, "\n") != 3 || !strings.Contains(log, "tandem-node --name db-3") {
 		t.Errorf("exit code %d:\n%s%s", code, out, log)

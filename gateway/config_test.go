@@ -146,28 +146,6 @@ func TestTrustedProxies(t *testing.T) {
 	}
 }
 
-func TestOldFlagNames(t *testing.T) {
-	expect := func(t *testing.T, args ...string) {
-		var c config
-		if _, err := kong.Must(&c, parserOptions(t.Output(), t.Output(), func(int) {})...).Parse(args); err != nil {
-			t.Fatal(err)
-		}
-		if c.AttemptTimeout != time.Second || c.NodeTimeout != 2*time.Second || c.BufferedMB != 33 {
-			t.Errorf("got %v, %v and %d", c.AttemptTimeout, c.NodeTimeout, c.BufferedMB)
-		}
-	}
-
-	t.Run("flags", func(t *testing.T) {
-		expect(t, "--try=1s", "--silence=2s", "--unread-mb=33")
-	})
-	t.Run("environment", func(t *testing.T) {
-		t.Setenv("TANDEM_TRY", "1s")
-		t.Setenv("TANDEM_SILENCE", "2s")
-		t.Setenv("TANDEM_UNREAD_MB", "33")
-		expect(t)
-	})
-}
-
 // docker-compose sets TANDEM_AGGREGATORS to "" if there are none.
 func TestAggregatorsAreChecked(t *testing.T) {
 	for list, want := range map[string]string{"": "", "a:1,[::1]:2": "", "a": "host:port", "http://a:1": "host:port",

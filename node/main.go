@@ -104,7 +104,7 @@ func exitCode(settings config.Config, err error) int {
 // parserOptions configures how settings are read from flags, the environment and a file. Help goes to out and errors
 // go to log.
 func parserOptions(out, log io.Writer, exit func(int)) []kong.Option {
-	return []kong.Option{kong.Name(proc.Program()), proc.Envars("TANDEM"), kong.Writers(out, log), kong.Exit(exit),
+	return []kong.Option{kong.Name(proc.Program()), kong.DefaultEnvars("TANDEM"), kong.Writers(out, log), kong.Exit(exit),
 		proc.ReadFile(), kong.Vars{"version": "node " + proc.Build()}, kong.Description(nodeHelp),
 		kong.Help(printHelp)}
 }

@@ -34,11 +34,11 @@ type Command struct {
 	UniqueArrays  bool     `help:"Like --unique, with four unique fields, of which one is an array. Combines with --unique-options."`
 	rig.BinFlag
 	UnderFlag
-	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a fault for all shards to be in sync." default:"60s"`
+	SyncTimeout time.Duration `name:"sync-timeout" help:"How long to wait after a fault for all shards to be in sync." default:"60s"`
 	Strict      bool          `help:"Also fail if a request exceeds the latency budget, except in a double fault or while the gateway is down. The noisy kinds instead fail if some shard has no in-sync backup for more than 5 % of the time that the disks are slow."`
 	Brief       bool          `help:"Shorten each fault to 1.5 times the latency budget, and the pauses between faults to a quarter. Does not affect disk-…, double-… and noisy kinds."`
 	Direct      bool          `help:"Send the load straight to the nodes with the Go client, instead of through the gateway."`
-	KeepGoing   bool          `name:"keep-going" aliases:"go-on" help:"After a failed check, continue with a new cluster, to see how often each kind of fault fails."`
+	KeepGoing   bool          `name:"keep-going" help:"After a failed check, continue with a new cluster, to see how often each kind of fault fails."`
 }
 
 // Help describes the load and the kinds of fault.

@@ -25,7 +25,7 @@ type UpgradeCommand struct {
 	Bin         string        `help:"Directory of the new binaries node and gateway (default: the directory of bench)." type:"path"`
 	Rate        float64       `help:"Operations per second." default:"300"`
 	Nodes       int           `help:"Number of nodes." default:"3"`
-	SyncTimeout time.Duration `name:"sync-timeout" aliases:"in-sync" help:"How long to wait after a step for all shards to be in sync." default:"60s"`
+	SyncTimeout time.Duration `name:"sync-timeout" help:"How long to wait after a step for all shards to be in sync." default:"60s"`
 	Wipe        bool          `help:"Also rebuild a wiped node of either version from the other version's snapshots." default:"true" negatable:""`
 	Grow        bool          `help:"Also add a node to the upgraded cluster, under the same load."`
 	Soak        time.Duration `help:"How long the upgraded cluster runs before bench activates the new protocol version. Above 10m, the cluster does so by itself." default:"0s"`

@@ -128,7 +128,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	for _, serial := range strings.Fields(serials()) {
 		known[serial] = true
 	}
-	for _, step := range [][]string{{"renew"}, {"renew", "--authority"}, {"renew"}, {"renew", "--drop-old"}} {
+	for _, step := range [][]string{{"renew"}, {"renew", "--new-ca"}, {"renew"}, {"renew", "--drop-old"}} {
 		run(step...)
 		time.Sleep(5 * time.Second) // new certificates take effect within 2 s
 		for _, serial := range strings.Fields(serials()) {

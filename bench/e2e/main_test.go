@@ -155,8 +155,8 @@ func startWithoutWitnesses(t *testing.T, plan dev.Plan) *testCluster {
 //
 // Users do not run with these, and they hide failed requests. So only a test that must see no failover uses them, and
 // says why. All others run with the default timeouts.
-var noFailover = []string{"TANDEM_DEADLINE=8s", "TANDEM_TRY=8s", "TANDEM_LEASE=1s", "TANDEM_GRACE=1200ms",
-	"TANDEM_SILENT=900ms", "TANDEM_SLOW_DISK=900ms"}
+var noFailover = []string{"TANDEM_DEADLINE=8s", "TANDEM_ATTEMPT_TIMEOUT=8s", "TANDEM_LEASE=1s", "TANDEM_GRACE=1200ms",
+	"TANDEM_PEER_TIMEOUT=900ms", "TANDEM_SLOW_DISK=900ms"}
 
 // planWithoutFailover is planTest with the settings of noFailover.
 func planWithoutFailover(t *testing.T, nodes int) dev.Plan {

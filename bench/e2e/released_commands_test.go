@@ -66,16 +66,8 @@ func isHiddenFlag(bin, line string) bool {
 	if variable == "" {
 		out, err := commandOf(bin, command, name+"=1", "--help").CombinedOutput()
 
-		// The flag exists if the command succeeds, or if it rejects the value 1 with an error that names a flag. Accept
-		// any name there, because for an alias the error gives the flag's current name.
-		return err == nil || regexp.MustCompile(`error: --[a-z-]+: `).Match(out)
-	}
-
-	// --help shows the environment variable of a flag's alias only while that variable is set.
-	help := commandOf(bin, command, "--help")
-	help.Env = append(os.Environ(), variable+"=probe")
-	if out, _ := help.Output(); regexp.MustCompile(`\$` + variable + `\b`).Match(out) {
-		return true
+		// The flag exists if the command succeeds, or if it rejects the value 1 with an error that names it.
+		return err == nil || strings.Contains(string(out), "error: "+name+": ")
 	}
 
 	// If the program reads the variable, its value appears in --print-config, or in an error that rejects the value.

@@ -203,9 +203,9 @@ type Flags struct {
 	KeepAlive    bool          `name:"keep-alive" help:"Reuse connections." default:"true" negatable:""`
 	Timeout      time.Duration `help:"Request timeout. The default outlasts a gateway's retries, so that a late response does not count as failed." default:"10s"`
 	Budget       time.Duration `help:"Latency that no request may exceed." default:"250ms"`
-	MaxStall     time.Duration `name:"max-stall" aliases:"most-stall" help:"Longest stall of the load generator that still allows a verdict." default:"100ms"`
+	MaxStall     time.Duration `name:"max-stall" help:"Longest stall of the load generator that still allows a verdict." default:"100ms"`
 	Probe        string        `help:"Directory on the nodes' disk to probe for stalls. A request that overlaps a disk stall may exceed --budget without failing the run." type:"existingdir"`
-	MaxSync      time.Duration `name:"max-sync" aliases:"most-sync" help:"A small synced write to the probed disk that takes longer than this counts as a stall." default:"100ms"`
+	MaxSync      time.Duration `name:"max-sync" help:"A small synced write to the probed disk that takes longer than this counts as a stall." default:"100ms"`
 	Settle       time.Duration `help:"How long to keep retrying when creating the users, and when reading them back at the end." default:"30s"`
 	CheckTimeout time.Duration `name:"check-timeout" help:"Time limit for checking one user's history. A check that takes longer is inconclusive." default:"20s"`
 	Out          string        `help:"Directory for the results." default:"results" type:"path"`

@@ -15,7 +15,7 @@ import (
 // testSettings has a setting of each type.
 type testSettings struct {
 	Name   string        `default:"db-0"`
-	Wait   time.Duration `default:"80ms" aliases:"linger"`
+	Wait   time.Duration `default:"80ms"`
 	Size   int           `default:"5"`
 	Warm   bool
 	Places []string
@@ -29,7 +29,7 @@ func read(t *testing.T, args ...string) (got *testSettings, app *kong.Applicatio
 	t.Helper()
 	got = &testSettings{}
 	text := strings.Builder{}
-	parser := kong.Must(got, Envars("PROCTEST"), ReadFile(), kong.Writers(&text, &text), kong.Exit(func(int) {}))
+	parser := kong.Must(got, kong.DefaultEnvars("PROCTEST"), ReadFile(), kong.Writers(&text, &text), kong.Exit(func(int) {}))
 	_, err = parser.Parse(args)
 	return got, parser.Model, text.String(), err
 }
@@ -76,7 +76,6 @@ func TestInvalidConfigFiles(t *testing.T) {
 		"name: no": "put it in quotes", "name: [a, b]": "expected a single value", "name: Zo\xeb": "line 1 is binary or in another encoding",
 		"size: 1\nname:\u00a0a\nwait: 1s": "line 2 has a no-break space",
 		"places:\n- a: b":                 `expected a list of strings or a comma-separated string, found {"a":"b"}`,
-		"wait: 1s\nlinger: 2s":            `"linger" is the former name of "wait"`,
 	} {
 		path := write(t, text)
 		if _, _, _, err := read(t, "--config", path); err == nil || !strings.Contains(err.Error(), want) {
@@ -122,7 +121,7 @@ func TestConfigFilesAsPeopleSaveThem(t *testing.T) {
 			LogSettings
 			FileSettings
 		}
-		_, err := kong.Must(&got, Envars("PROCTEST"), ReadFile()).Parse([]string{"--config", write(t, text)})
+		_, err := kong.Must(&got, kong.DefaultEnvars("PROCTEST"), ReadFile()).Parse([]string{"--config", write(t, text)})
 		if err != nil || got.Ring != "a,b" || !slices.Equal(got.Places, []string{"x", "z"}) || got.Roles["k"] != "v" {
 			t.Errorf("%q: found %+v, %v", text, got, err)
 		}

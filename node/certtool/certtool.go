@@ -61,7 +61,7 @@ type initCerts struct {
 	Clients   []string `help:"Names of applications that connect straight to the nodes."`
 	Debug     []string `help:"Names of people who may use text commands." default:"debug"`
 	Hosts     []string `help:"Host names and IP addresses of the REST API." default:"localhost,127.0.0.1,gateway"`
-	CADays    int      `name:"ca-days" aliases:"authority-days" help:"Validity of the CA in days." default:"3650"`
+	CADays    int      `name:"ca-days" help:"Validity of the CA in days." default:"3650"`
 	IfMissing bool     `name:"if-missing" help:"Do nothing if a CA exists."`
 }
 

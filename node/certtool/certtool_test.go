@@ -134,17 +134,6 @@ func TestIssuingForANewNodeChangesNoOtherFile(t *testing.T) {
 	}
 }
 
-func TestFormerFlagNamesStillWork(t *testing.T) {
-	var c Command
-	parser := kong.Must(&c)
-	if _, err := parser.Parse([]string{"init", "--authority-days=7"}); err != nil || c.Init.CADays != 7 {
-		t.Errorf("got %+v, error %v; want CADays 7", c.Init, err)
-	}
-	if _, err := parser.Parse([]string{"renew", "--authority"}); err != nil || !c.Renew.NewCA {
-		t.Errorf("got %+v, error %v; want NewCA set", c.Renew, err)
-	}
-}
-
 // Replacing the CA takes several steps. Two processes that are one step apart trust each other. After the last step, a
 // certificate from the old CA is no longer trusted.
 func TestRenewingInSteps(t *testing.T) {

@@ -20,7 +20,7 @@ type renewCerts struct {
 	Dir     string   `help:"Directory of all certificates." default:"certs"`
 	Days    int      `help:"Validity of new certificates in days." default:"365"`
 	Hosts   []string `help:"Host names and IP addresses to add to the certificate of the REST API."`
-	NewCA   bool     `name:"new-ca" aliases:"authority" help:"Create a new CA, trusted alongside the old one, without renewing any certificate. Then run renew again without this flag."`
+	NewCA   bool     `name:"new-ca" help:"Create a new CA, trusted alongside the old one, without renewing any certificate. Then run renew again without this flag."`
 	DropOld bool     `name:"drop-old" help:"Trust only the newest CA, without renewing any certificate. Refused until the new CA has renewed all certificates."`
 }
 

@@ -113,27 +113,6 @@ func TestANodeInBothListsDoesNotJoin(t *testing.T) {
 	}
 }
 
-func TestFormerNamesStillWork(t *testing.T) {
-	check := func(args ...string) {
-		t.Helper()
-		var c Config
-		_, err := kong.Must(&c, proc.Envars("TANDEM")).Parse(args)
-		if err != nil || c.PeerTimeout != time.Second || c.HandoverTimeout != 2*time.Second || c.BufferedMB != 30 ||
-			c.BufferedPerConnMB != 4 {
-			t.Errorf("%v: got %+v, %v", args, c, err)
-		}
-	}
-
-	check("--peer-timeout=1s", "--handover-timeout=2s", "--buffered-mb=30", "--buffered-per-conn-mb=4")
-	check("--silent=1s", "--leave-for=2s", "--unread-mb=30", "--unread-each-mb=4")
-
-	t.Setenv("TANDEM_SILENT", "1s")
-	t.Setenv("TANDEM_LEAVE_FOR", "2s")
-	t.Setenv("TANDEM_UNREAD_MB", "30")
-	t.Setenv("TANDEM_UNREAD_EACH_MB", "4")
-	check()
-}
-
 // The runtime derives GOMAXPROCS from the CPU quota, so the default must follow it and not the machine's CPU count.
 func TestLoopsFollowTheUsableCPUs(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
