@@ -21,7 +21,6 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/internal/proc"
 	"tandem/shard"
 )
 
@@ -154,7 +153,7 @@ func measureStep(ctx context.Context, c backupCommand, own rig.Cluster, mayWrite
 	job := load.BackgroundJob(mix, target.Service{URL: own.URL}, c.Rate)
 	job.Load, job.Check = mayWrite, false
 
-	command := exec.Command(proc.Binary(own.Plan.Bin, "gateway"), append(args, "--gateway", job.Target.URL)...)
+	command := exec.Command(filepath.Join(own.Plan.Bin, "tandem"), append(args, "--gateway", job.Target.URL)...)
 	var said strings.Builder
 	command.Stdout, command.Stderr = io.MultiWriter(os.Stderr, &said), os.Stderr
 

@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli/internal/command"
+	"tandem/cli/shared"
 	"tandem/client/httpapi"
 	"tandem/internal/cli/dev"
 	"tandem/internal/proc"
@@ -76,7 +77,7 @@ type commands struct {
 	Index          indexCommands       `cmd:"" help:"List, create and drop indexes and unique constraints."`
 	Private        privateCommands     `cmd:"" help:"List, add and remove private attributes, which responses leave out."`
 	AllowAnonymous allowAnonymousFlags `cmd:"" help:"Let gateways without tokens serve a cluster that has required them."`
-	Aggregator     aggregatorFlags     `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`
+	Aggregator     shared.Aggregator   `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`
 	Version        versionFlags        `cmd:"" help:"Print the version."`
 	Completion     completionFlags     `cmd:"" help:"Print a script that completes commands in a shell."`
 	Guard          dev.GuardCommand    `cmd:"" hidden:"" help:"Stop a cluster when the process that runs it has exited."`
@@ -97,8 +98,8 @@ func Run(args []string, in io.Reader, out, log io.Writer) int {
 
 	parsed, err := parser.Parse(inGrammarOrder(args))
 	parser.FatalIfErrorf(err)
-	preferTokenFile(parsed)
-	readPipes(parsed)
+	shared.PreferTokenFile(parsed)
+	shared.ReadPipes(parsed)
 
 	std := command.NewStreams(in, out, log)
 
@@ -144,40 +145,14 @@ func printGroupedHelp(options kong.HelpOptions, ctx *kong.Context) error {
 			text += wrapped(fmt.Sprintf("  %-17s", name), summaries[name])
 		}
 	}
-	_, err := fmt.Fprintf(ctx.Stdout, "%s\n"+moreHelp, text, ctx.Model.Name)
+	_, err := fmt.Fprintf(ctx.Stdout, "%s\nRun \"%s <command> --help\" for more information on a command.\n", text,
+		ctx.Model.Name)
 
 	return err
 }
 
-const moreHelp = "Run \"%s <command> --help\" for more information on a command.\n"
-
-// PrintHelp prints the gateway server's help, followed by the subcommands. The subcommands have a separate kong
-// grammar, so that they neither accept nor read the server's settings.
-func PrintHelp(options kong.HelpOptions, ctx *kong.Context) error {
-	if err := kong.DefaultHelpPrinter(options, ctx); err != nil {
-		return err
-	}
-
-	text := "\nCommands:\n"
-	grammar := kong.Must(&commands{}, grammarOptions(ctx.Stdout, ctx.Stderr)...)
-	for _, command := range grammar.Model.Leaves(true) {
-		text += fmt.Sprintf("  %s\n    %s\n\n", command.Summary(), command.Help)
-	}
-	_, err := fmt.Fprintf(ctx.Stdout, "%s"+moreHelp, text, ctx.Model.Name)
-
-	return err
-}
-
-// leadingFlags are the flags that may also precede the subcommand, as in etcdctl and kubectl. Each takes a value. The
-// gateway server has no flag with one of these names.
+// leadingFlags are the flags that may also precede the subcommand, as in etcdctl and kubectl. Each takes a value.
 var leadingFlags = []string{"--gateway", "--token", "--token-file", "--ca", "--output", "-o"}
-
-// IsCommand reports whether the gateway's arguments name a subcommand, and not settings of the server.
-func IsCommand(args []string) bool {
-	_, rest := cutLeadingFlags(args)
-
-	return len(rest) > 0 && !strings.HasPrefix(rest[0], "-")
-}
 
 // inGrammarOrder rewrites args for kong: it moves leadingFlags behind the subcommand that they belong to. It turns an
 // empty command line, and "help COMMAND", into a request for --help.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"tandem/client/httpapi"
 )
@@ -26,13 +28,6 @@ func TestFlagsBeforeTheCommand(t *testing.T) {
 	} {
 		if got := strings.Join(inGrammarOrder(strings.Fields(typed)), " "); got != want {
 			t.Errorf("%q became %q, want %q", typed, got, want)
-		}
-	}
-
-	for typed, want := range map[string]bool{"status": true, "--gateway u status": true, "": false,
-		"--tokens status": false, "--cluster user": false, "--open-console": false} {
-		if IsCommand(strings.Fields(typed)) != want {
-			t.Errorf("IsCommand(%q) is not %v", typed, want)
 		}
 	}
 }
@@ -149,5 +144,20 @@ func TestCompletion(t *testing.T) {
 		if got := strings.Join(strings.Fields(out.String()), " "); code != 0 || got != want {
 			t.Errorf("%q: exit code %d and %q, want %q", line, code, got, want)
 		}
+	}
+}
+
+// A gateway waits 5 s for its nodes, and only its response says what is wrong.
+func TestStatusOutlastsTheGatewaysTimeout(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		time.Sleep(5100 * time.Millisecond)
+		fmt.Fprint(w, `{"health":"well"}`)
+	}))
+	defer server.Close()
+
+	var log bytes.Buffer
+	if code := runCommand("status", []string{"--gateway", server.URL, "--output", "json"}, nil, io.Discard, &log); code != 0 {
+		t.Errorf("exit code %d: %s", code, log.String())
 	}
 }

@@ -1,2 +1,2 @@
-// Package cli implements the subcommands of the tandem and gateway programs, and the check that gateway --health runs.
+// Package cli implements the subcommands of the tandem program.
 package cli

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// purgeAgainst runs "gateway purge" against a server that sends the given responses in order. A number stands for an
+// purgeAgainst runs "tandem purge" against a server that sends the given responses in order. A number stands for an
 // HTTP status code.
 func purgeAgainst(t *testing.T, responses []any, flags ...string) (code int, output string) {
 	t.Helper()

@@ -18,6 +18,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli"
+	"tandem/cli/shared"
 	"tandem/gateway/auth"
 	"tandem/gateway/front"
 	"tandem/gateway/gatewaytest/fake"
@@ -71,7 +72,7 @@ func startSecured(t *testing.T) (listen, dir string) {
 	t.Cleanup(func() { front.Shutdown(server) })
 
 	listen = listener.Addr().String()
-	if !fake.Eventually(func() bool { health, err := cli.Probe(listen, true); return err == nil && health.Ready }) {
+	if !fake.Eventually(func() bool { health, err := shared.Probe(listen, true); return err == nil && health.Ready }) {
 		t.Fatal("the health check does not pass over HTTPS")
 	}
 	return listen, dir

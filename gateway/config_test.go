@@ -16,7 +16,7 @@ import (
 	"tandem/wire/certs"
 )
 
-// "gateway status" reports what the settings leave unprotected.
+// "tandem status" reports what the settings leave unprotected.
 func TestExposure(t *testing.T) {
 	for _, c := range []struct {
 		config config

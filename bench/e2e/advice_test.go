@@ -10,7 +10,7 @@ import (
 	"tandem/shard"
 )
 
-// These tests cause a fault, wait for advice from "gateway status", follow it, and check that the cluster recovers.
+// These tests cause a fault, wait for advice from "tandem status", follow it, and check that the cluster recovers.
 
 // usersOf returns the users whose shard has one of the nodes in firsts as its first node (see shard.Pair).
 func (c *testCluster) usersOf(users []workload.User, firsts ...int) []workload.User {

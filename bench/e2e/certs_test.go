@@ -116,7 +116,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 			t.Fatal("the gateway with HTTPS is not ready")
 		}
 	}
-	awaitText(t, "gateway status with TLS", func() (string, error) {
+	awaitText(t, "tandem status with TLS", func() (string, error) {
 		code, text := runGatewayStatus(t, c.plan.HTTP)
 		return fmt.Sprintf("code %d, suspect: %t\n%s", code, strings.Contains(text, "suspect"), text), nil
 	}, "code 0, suspect: false")

@@ -91,7 +91,7 @@ func (c *testCluster) forgetLostWrites() {
 	c.t.Helper()
 	c.settle()
 
-	awaitText(c.t, "gateway status", func() (string, error) {
+	awaitText(c.t, "tandem status", func() (string, error) {
 		copies, _ := filepath.Glob(filepath.Join(c.plan.Dir, "db-*", "dropped-*-lost-writes-*"))
 		for _, dir := range copies {
 			nodeCommand(c.t, []string{"forget", "--force", dir}, 0, "deleted")

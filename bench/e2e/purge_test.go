@@ -67,10 +67,10 @@ func whereIs(t *testing.T, dir, marker string) (kinds []string) {
 	return slices.Compact(kinds)
 }
 
-// purge runs "gateway purge", and returns its exit code and the state that it reports for each node.
+// purge runs "tandem purge", and returns its exit code and the state that it reports for each node.
 func (c *testCluster) purge() (int, string) {
 	c.t.Helper()
-	command := exec.Command(filepath.Join(binaries, "gateway"), "purge", "--gateway", "http://"+c.plan.HTTP, "-o", "json")
+	command := exec.Command(filepath.Join(binaries, "tandem"), "purge", "--gateway", "http://"+c.plan.HTTP, "-o", "json")
 	out, _ := command.Output() // only the exit code matters
 
 	var result struct {
@@ -80,9 +80,9 @@ func (c *testCluster) purge() (int, string) {
 		}
 	}
 	if err := json.Unmarshal(out, &result); err != nil {
-		c.t.Fatalf("decode the output of gateway purge: %v; output %q", err, out)
+		c.t.Fatalf("decode the output of tandem purge: %v; output %q", err, out)
 	}
-	c.t.Logf("gateway purge: %s", out)
+	c.t.Logf("tandem purge: %s", out)
 
 	return command.ProcessState.ExitCode(), fmt.Sprint(result.Nodes)
 }
@@ -118,7 +118,7 @@ func (c *testCluster) lose(i int) {
 			return
 		}
 		if time.Now().After(deadline) {
-			c.t.Fatalf("gateway status does not show the failover:\n%s", text)
+			c.t.Fatalf("tandem status does not show the failover:\n%s", text)
 		}
 	}
 }
@@ -221,7 +221,7 @@ func TestPurgeRemovesDeletedUsersFromEveryFile(t *testing.T) {
 	<-stopped
 
 	if code != 0 {
-		t.Fatalf("gateway purge: got exit code %d, want 0: %s", code, states)
+		t.Fatalf("tandem purge: got exit code %d, want 0: %s", code, states)
 	}
 	for what, marker := range markers {
 		isLoggedID := func(kind string) bool { return marker == gone && kind == ".log" } // the manual allows that

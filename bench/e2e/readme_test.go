@@ -140,7 +140,7 @@ func TestREADMEExamples(t *testing.T) {
 	}
 }
 
-// varying matches the parts of the "gateway status" output that differ between runs: times, ports, disk space, builds,
+// varying matches the parts of the "tandem status" output that differ between runs: times, ports, disk space, builds,
 // the number of users, the number of shards that changed together, and the scrubber's progress.
 var varying = regexp.MustCompile(`\d+ shards, different.*|\d{4}-\S+ \S+|:\d+\)|\d+ users|[\d.]+ GiB.*|(handed|took|db-1:) \d+ shards?`)
 
@@ -170,5 +170,5 @@ func TestREADMEStatus(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("docs/operations.md shows\n%s\nbut gateway status prints\n%s", shown[1], output)
+	t.Errorf("docs/operations.md shows\n%s\nbut tandem status prints\n%s", shown[1], output)
 }

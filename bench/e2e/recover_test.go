@@ -66,10 +66,10 @@ func recoverArgs(dirs []string, flags ...string) []string {
 	return append(append([]string{"recover"}, flags...), dirs...)
 }
 
-// awaitAdvice waits until the output of "gateway status" contains all words.
+// awaitAdvice waits until the output of "tandem status" contains all words.
 func (c *testCluster) awaitAdvice(words ...string) {
 	c.t.Helper()
-	awaitText(c.t, "gateway status", func() (string, error) {
+	awaitText(c.t, "tandem status", func() (string, error) {
 		_, text := runGatewayStatus(c.t, c.plan.HTTP)
 		return text, nil
 	}, words...)

@@ -47,7 +47,7 @@ func surveyCommands(t *testing.T, bin string) offers {
 	return found
 }
 
-// commandOf prepares a command, such as "gateway status", of the binaries in a directory.
+// commandOf prepares a command, such as "tandem status", of the binaries in a directory.
 func commandOf(bin, command string, args ...string) *exec.Cmd {
 	words := strings.Fields(command)
 	return exec.Command(filepath.Join(bin, words[0]), append(words[1:], args...)...)

@@ -274,7 +274,7 @@ func TestSavedFormat2Migrates(t *testing.T) {
 		t.Errorf("migrating the directory of a running node: got error %v, want a report that it is in use: %s", err, out)
 	}
 
-	out, err := exec.Command(filepath.Join(plan.Bin, "gateway"), "export", "--gateway", "http://"+plan.HTTP).Output()
+	out, err := exec.Command(filepath.Join(plan.Bin, "tandem"), "export", "--gateway", "http://"+plan.HTTP).Output()
 	if lines := bytes.Count(out, []byte("\n")); err != nil || lines != len(users) {
 		t.Errorf("got %d exported users, want %d (error: %v)", lines, len(users), err)
 	}

@@ -123,7 +123,7 @@ func editShard(t *testing.T, dir string, n int, edit func(store.DB, store.Cursor
 	}
 }
 
-// A replica with missing users is reported, even after a restart. The command that "gateway status" suggests restores
+// A replica with missing users is reported, even after a restart. The command that "tandem status" suggests restores
 // all users.
 func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 	t.Parallel()

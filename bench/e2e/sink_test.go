@@ -28,7 +28,7 @@ func TestSinkIsKilledAndResumes(t *testing.T) {
 	flags := kafka.Flags{Brokers: strings.Join(brokers.ListenAddrs(), ",")}
 
 	start := func() *exec.Cmd {
-		sink := exec.CommandContext(t.Context(), filepath.Join(binaries, "gateway"), "sink", "--gateway",
+		sink := exec.CommandContext(t.Context(), filepath.Join(binaries, "tandem"), "sink", "--gateway",
 			"http://"+c.plan.HTTP, "--kafka", flags.Brokers)
 		sink.Stderr = t.Output()
 		succeed(t, sink.Start())

@@ -19,11 +19,11 @@ import (
 // unwrapped joins each indented line of a status to the one before, so that a phrase is found wherever it was broken.
 func unwrapped(status string) string { return regexp.MustCompile(`\n +`).ReplaceAllString(status, " ") }
 
-// runGatewayStatus runs "gateway status" and returns its exit code and what it prints, unwrapped.
+// runGatewayStatus runs "tandem status" and returns its exit code and what it prints, unwrapped.
 func runGatewayStatus(t *testing.T, address string, flags ...string) (int, string) {
 	t.Helper()
 	out := bytes.Buffer{}
-	ask := exec.Command(filepath.Join(binaries, "gateway"), append([]string{"status", "--gateway", "http://" + address},
+	ask := exec.Command(filepath.Join(binaries, "tandem"), append([]string{"status", "--gateway", "http://" + address},
 		flags...)...)
 	ask.Stdout, ask.Stderr = &out, &out
 	_ = ask.Run() // only the exit code matters
@@ -68,7 +68,7 @@ func TestWitnessesAreVisible(t *testing.T) {
 	awaitSeries(c, 0, `^tandem_shard_copies.* 1x|^tandem_witness_bytes.* [^0]`, 0)
 }
 
-// TestStatus checks that the output and exit code of "gateway status" follow the cluster's state while nodes are killed
+// TestStatus checks that the output and exit code of "tandem status" follow the cluster's state while nodes are killed
 // and restarted.
 func TestStatus(t *testing.T) {
 	t.Parallel()

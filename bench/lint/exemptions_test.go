@@ -12,7 +12,7 @@ import (
 )
 
 // subcommands are the tools that the main packages of the servers also offer.
-var subcommands = []string{"cli", "node/offline", "node/certtool"}
+var subcommands = []string{"cli/shared", "node/offline", "node/certtool"}
 
 // requestPaths are the entry points that a request for users passes.
 var requestPaths = []string{"gateway/front.serveClient", "gateway/rest.writeUser", "gateway/rest.writeBatch",
@@ -124,7 +124,8 @@ func TestRequestPathsGetNoExemption(t *testing.T) {
 		want         int
 	}{
 		{"gateway", "gateway/rest", 0},
-		{"gateway", "cli", 0},
+		{"gateway", "cli/shared", 0},
+		{"gateway", "cli", 1},
 		{"gateway", "client/httpapi", 1},
 		{"node", "node/migrate", 1},
 		{"node", "wire/peer", 1},

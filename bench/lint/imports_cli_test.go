@@ -50,8 +50,10 @@ var cliRows = map[string]row{
 		"shard/index", "internal/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "internal/api", "client/httpapi", "cli/userfile/...", "cli/moment",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
-		"shard/attributes", "aggregator", "internal/kafka", "cli/sink", "internal/cli/dev",
+		"shard/attributes", "cli/shared", "internal/kafka", "cli/sink", "internal/cli/dev",
 		"internal/ndjson", "internal/scratch", "internal/shell", "cli/internal/...")},
+	// The gateway links this one.
+	"cli/shared": {tool: true, imports: []string{"aggregator", "client/httpapi", "internal/api", "internal/proc"}},
 	"internal/cli/dev": {tool: true, imports: []string{"shard", "internal/host", "internal/proc", "wire/textapi", "internal/api", "client/httpapi",
 		"shard/index", "shard/readiness", "internal/shell"}},
 	"cli/tandem": {tool: true, imports: []string{"cli"}},

@@ -15,7 +15,6 @@ import (
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
 	"tandem/internal/cli/dev"
-	"tandem/internal/proc"
 	"tandem/shard"
 )
 
@@ -118,7 +117,7 @@ func runToEnd(s scene, against dev.Plan, args []string) (last error) {
 	return cmp.Or(context.Cause(s.ctx), fmt.Errorf("%s: not within --sync-timeout: %w", args[0], last))
 }
 
-// runWhileBusy runs a subcommand of the gateway's binary, and kills it after the faults.
+// runWhileBusy runs a command of tandem, and kills it after the faults.
 func runWhileBusy(s scene, args ...string) error {
 	p, err := launch(s, s.site.Plan, args...)
 	if err != nil {
@@ -140,9 +139,9 @@ func kill(p dev.Process) {
 	<-p.Gone
 }
 
-// launch starts a subcommand of the gateway's binary against a cluster. It logs beside the nodes.
+// launch starts a command of tandem against a cluster. It logs beside the nodes.
 func launch(s scene, against dev.Plan, args ...string) (dev.Process, error) {
-	argv := append([]string{proc.Binary(against.Bin, "gateway")}, args...)
+	argv := append([]string{filepath.Join(against.Bin, "tandem")}, args...)
 	return dev.Launch(s.site.Plan.Dir, args[0], append(argv, "--gateway", "http://"+against.HTTP))
 }
 

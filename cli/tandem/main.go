@@ -1,5 +1,5 @@
 // Command tandem is Tandem's command-line tool. It runs a local cluster, or works with any cluster through a gateway.
-// The subcommands are in package cli, and the gateway's binary offers them too.
+// The subcommands are in package cli.
 package main
 
 import (

@@ -20,6 +20,10 @@ import (
 // in a checkout have no prefix.
 const installedPrefix = "tandem-"
 
+// EchoWindow is how long after a signal another one counts as the same. Programs such as timeout and sudo send theirs
+// to the process and again to its group.
+const EchoWindow = 250 * time.Millisecond
+
 // Program returns the name by which this program was invoked.
 func Program() string { return filepath.Base(os.Args[0]) }
 

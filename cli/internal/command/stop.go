@@ -18,10 +18,6 @@ import (
 )
 
 const (
-	// echoWindow is how long after a signal another one counts as the same. Programs such as timeout and sudo send
-	// theirs to the process and again to its group.
-	echoWindow = 250 * time.Millisecond
-
 	// writeGrace is how long a stopping command waits for a full pipe to accept more.
 	writeGrace = time.Second
 
@@ -59,7 +55,7 @@ func CancelOnSignal() (context.Context, context.CancelFunc) {
 			return
 		}
 		cancel(ErrInterrupted)
-		time.Sleep(echoWindow)
+		time.Sleep(proc.EchoWindow)
 	}()
 
 	return ctx, func() { cancel(nil) }

@@ -1,4 +1,4 @@
-package cli
+package shared
 
 import (
 	"reflect"
@@ -8,9 +8,9 @@ import (
 	"tandem/client/httpapi"
 )
 
-// preferTokenFile drops the token of TANDEM_TOKEN if the command line names a token file, because flags take precedence
+// PreferTokenFile drops the token of TANDEM_TOKEN if the command line names a token file, because flags take precedence
 // over variables.
-func preferTokenFile(parsed *kong.Context) {
+func PreferTokenFile(parsed *kong.Context) {
 	typed := map[string]bool{}
 	for _, step := range parsed.Path {
 		if step.Flag != nil {
@@ -25,8 +25,8 @@ func preferTokenFile(parsed *kong.Context) {
 	}
 }
 
-// readPipes lets the selected command make any number of clients, even if its token or its CAs come from a pipe.
-func readPipes(parsed *kong.Context) {
+// ReadPipes lets the selected command make any number of clients, even if its token or its CAs come from a pipe.
+func ReadPipes(parsed *kong.Context) {
 	for node := parsed.Selected(); node != nil; node = node.Parent {
 		for _, field := range reflect.VisibleFields(node.Target.Type()) {
 			if field.Type == reflect.TypeFor[httpapi.Flags]() {

@@ -1,4 +1,4 @@
-package cli
+package shared
 
 import (
 	"bytes"
@@ -53,21 +53,6 @@ func TestProbeWaitsForASlowGateway(t *testing.T) {
 
 	if _, err := Probe(server.Listener.Addr().String(), false); err != nil {
 		t.Error(err)
-	}
-}
-
-// A gateway waits 5 s for its nodes, and only its response says what is wrong.
-func TestStatusOutlastsTheGatewaysTimeout(t *testing.T) {
-	t.Parallel()
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		time.Sleep(5100 * time.Millisecond)
-		fmt.Fprint(w, `{"health":"well"}`)
-	}))
-	defer server.Close()
-
-	var log bytes.Buffer
-	if code := runCommand("status", []string{"--gateway", server.URL, "--output", "json"}, nil, io.Discard, &log); code != 0 {
-		t.Errorf("exit code %d: %s", code, log.String())
 	}
 }
 

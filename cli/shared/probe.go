@@ -1,4 +1,4 @@
-package cli
+package shared
 
 import (
 	"crypto/tls"
@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
-	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/internal/api"
 	"tandem/internal/proc"
 )
+
+const probeTimeout = 10 * time.Second
 
 // Probe returns the readiness of the local gateway that listens on an address.
 func Probe(listen string, secure bool) (api.Readiness, error) {
@@ -27,7 +29,7 @@ func Probe(listen string, secure bool) (api.Readiness, error) {
 
 	// Use no proxy. Skip verification, because the certificate does not name the local address.
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
-	direct := http.Client{Timeout: command.RequestTimeout, Transport: transport}
+	direct := http.Client{Timeout: probeTimeout, Transport: transport}
 	response, err := direct.Get(scheme + "://" + address + "/readyz")
 	if err != nil {
 		return api.Readiness{}, err
