@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/agnivade/levenshtein"
+
 	"tandem/cli/backup"
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
@@ -207,7 +209,8 @@ const maxTypos = 2
 // a new directory of that name.
 func parseBackupDir(text string) (backupDir, error) {
 	word := strings.ToLower(text)
-	isTypo := min(editDistance(word, "verify"), editDistance(word, "create")) <= maxTypos
+	isTypo := levenshtein.ComputeDistance(word, "verify") <= maxTypos ||
+		levenshtein.ComputeDistance(word, "create") <= maxTypos
 
 	if slices.Contains(commandWords, word) || isTypo && !strings.Contains(word, "/") {
 		return "", fmt.Errorf(`%q looks like a command: expected "backup DIR", "backup verify DIR" (to list the `+
@@ -215,26 +218,4 @@ func parseBackupDir(text string) (backupDir, error) {
 	}
 
 	return backupDir(text), nil
-}
-
-// editDistance returns the Levenshtein distance between two texts, in bytes.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1) // the distances from a prefix of a to each prefix of b
-	for j := range row {
-		row[j] = j
-	}
-
-	for i := range len(a) {
-		above := slices.Clone(row)
-		row[0] = i + 1
-		for j := range len(b) {
-			replaced := above[j]
-			if a[i] != b[j] {
-				replaced++
-			}
-			row[j+1] = min(replaced, above[j+1]+1, row[j]+1)
-		}
-	}
-
-	return row[len(b)]
 }

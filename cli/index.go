@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+	"github.com/dustin/go-humanize"
 
 	"tandem/cli/internal/command"
 	"tandem/cli/progress"
@@ -71,7 +72,7 @@ func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
 			continue
 		}
 		fmt.Fprintf(table, "%s\t%s\t%d %%\t%d of %d\t%s\n", printable(i.Name), i.State, int(100*i.Done),
-			i.ReadyReplicas, 2*all.Shards, binarySize(i.Bytes))
+			i.ReadyReplicas, 2*all.Shards, humanize.IBytes(i.Bytes))
 	}
 	_ = table.Flush() // writing to a strings.Builder cannot fail
 	text.WriteString(constraintTable(all.Unique))
@@ -225,13 +226,13 @@ func describeProjection(what string, p *api.IndexProjection) string {
 	}
 
 	text := fmt.Sprintf("Projected for %s, on both replicas: %s for %s, and %s in all.\n",
-		shard.Quantity(p.Users, "user"), binarySize(p.IndexBytes), what, binarySize(p.TotalBytes))
+		shard.Quantity(p.Users, "user"), humanize.IBytes(p.IndexBytes), what, humanize.IBytes(p.TotalBytes))
 	if p.TotalBytes <= smallCluster && !p.NeedsForce {
 		return text
 	}
 
 	return text + fmt.Sprintf("That is %.2f times the %s of their JSON, after compaction.\n", p.Ratio,
-		binarySize(p.JSONBytes))
+		humanize.IBytes(p.JSONBytes))
 }
 
 // warnOfSpace logs the warning of a projection.

@@ -175,6 +175,7 @@ func TestStartupErrorIsPrinted(t *testing.T) {
 	}{
 		{"node", []string{"--bogus"}, "unknown flag --bogus"},
 		{"gateway", []string{"--bogus"}, "unknown flag --bogus"},
+		{"gateway", []string{"status"}, "use the program tandem"},
 		{"node", []string{"--name", "db-0", "--nodes", "db-0"}, "node: bad settings: --nodes"},
 		{"gateway", []string{"--nodes", "db-0"}, "gateway: bad settings: --nodes"},
 	} {

@@ -1,14 +1,15 @@
 package rest
 
 import (
+	"context"
 	"log/slog"
 	"net/http"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/google/uuid"
+	"go.opentelemetry.io/otel/propagation"
+	"go.opentelemetry.io/otel/trace"
 
 	"tandem/internal/host"
 	"tandem/internal/router"
@@ -48,8 +49,8 @@ func logRequest(service *Service, r *http.Request, requestID string, resp *respo
 	if resp.detail != "" {
 		attrs = append(attrs, "reason", resp.detail)
 	}
-	if trace := traceID(r.Header); trace != "" {
-		attrs = append(attrs, "trace", trace)
+	if id := traceID(r.Header); id != "" {
+		attrs = append(attrs, "trace", id)
 	}
 	if timing != nil {
 		attrs = append(attrs, "took", time.Duration(timing.Duration))
@@ -93,27 +94,11 @@ func phasesAttr(phases []router.Phase) slog.Attr {
 	return slog.GroupAttrs("spent", totals...)
 }
 
-// traceparentPattern matches a W3C Trace Context header: version, trace id, parent id and flags. Future versions may
-// append more fields.
-var traceparentPattern = regexp.MustCompile(`^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}(-|$)`)
-
 // traceID returns the trace id in a request's Traceparent header, or "" if the header is missing or invalid.
 func traceID(header http.Header) string {
-	match := traceparentPattern.FindStringSubmatch(header.Get("Traceparent"))
-	if match == nil {
-		return ""
+	parent := propagation.TraceContext{}.Extract(context.Background(), propagation.HeaderCarrier(header))
+	if span := trace.SpanContextFromContext(parent); span.IsValid() {
+		return span.TraceID().String()
 	}
-
-	// The specification forbids version ff, further fields in version 00, and ids that consist of zeros.
-	version := match[1]
-	hasMoreFields := match[4] != ""
-	if version == "ff" || version == "00" && hasMoreFields {
-		return ""
-	}
-
-	trace, parent := match[2], match[3]
-	if strings.Trim(trace, "0") == "" || strings.Trim(parent, "0") == "" {
-		return ""
-	}
-	return trace
+	return ""
 }

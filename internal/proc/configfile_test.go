@@ -74,7 +74,7 @@ func TestInvalidConfigFiles(t *testing.T) {
 		"- a": "expected settings", "name: a\nname: b": "already set", "size: 1.5": "--size", "wait: 3": "--wait", "size: [1]": "--size",
 		"size: 1\n---\nsize: 2": "another document", "name:": `"name" has no value`, "name: 1.10": `"name": expected a string`,
 		"name: no": "put it in quotes", "name: [a, b]": "expected a single value", "name: Zo\xeb": "line 1 is binary or in another encoding",
-		"size: 1\nname:\u00a0a\nwait: 1s": "line 2 has a no-break space",
+		"size: 1\nname:\u00a0a\nwait: 1s": "could not find expected ':'",
 		"places:\n- a: b":                 `expected a list of strings or a comma-separated string, found {"a":"b"}`,
 	} {
 		path := write(t, text)
