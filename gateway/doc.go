@@ -2,6 +2,6 @@
 // of gateways can serve one cluster.
 //
 // This package reads the settings, and starts, reloads and stops the packages below it. A request arrives through
-// front, is handled by rest, waits for its turn in admission, and reaches a node through router. The aggregator's command
-// and the health check are in cli/shared.
+// front, is handled by rest, waits for its turn in admission, and reaches a node through router. The aggregator's
+// command and the health check are in cli/shared.
 package main

@@ -5,7 +5,7 @@ var gatewayBase = with(programBase, "shard", "shard/admit", "shard/feed", "shard
 	"shard/unique", "shard/spare", "shard/index", "shard/space", "shard/readiness", "internal/delays")
 
 var gatewayRows = map[string]row{
-	"gateway":           {imports: with(gatewayBase, "gateway/...", "internal/router", "cli/shared")},
+	"gateway":           {imports: with(gatewayBase, "gateway/...", "internal/api", "internal/router", "cli/shared")},
 	"internal/api":      {imports: []string{"wire", "shard", "shard/attributes", "shard/search", "shard/readiness"}},
 	"gateway/metrics":   {imports: with(gatewayBase, "internal/router")},
 	"gateway/auth":      {imports: gatewayBase},
