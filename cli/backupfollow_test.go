@@ -77,6 +77,8 @@ func TestBackupKeepsItsOwnerAndMode(t *testing.T) {
 
 func TestFollowingBackupCommitsHoweverItIsStopped(t *testing.T) {
 	t.Parallel()
+	padded := strings.Repeat(" ", 3<<10) + caughtUp(3) // spaces fill the sockets, and are cheap to parse
+
 	for _, stop := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE} {
 		if stop == syscall.SIGHUP && signal.Ignored(stop) { // as under nohup
 			continue
@@ -94,7 +96,7 @@ func TestFollowingBackupCommitsHoweverItIsStopped(t *testing.T) {
 		f.scripts <- f.users("copy", 0, 0, 20, "old") + caughtUp(1)
 		f.awaitCommit(1)
 		f.scripts <- f.users("update", 2, 0, 5, "new") + caughtUp(3)
-		f.scripts <- strings.Repeat(caughtUp(3), 1<<18) // more than sockets hold, so the updates have been read
+		f.scripts <- strings.Repeat(padded, 1<<13) // more than sockets hold, so the updates have been read
 		f.scripts <- caughtUp(3)
 		for len(f.scripts) > 0 {
 			time.Sleep(time.Millisecond)

@@ -154,9 +154,10 @@ func TestRefusedTokenExitsWith1(t *testing.T) {
 	}))
 	t.Cleanup(gateway.Close)
 
-	for _, command := range [][]string{{"restore", f.dir}, {"backup", t.TempDir()}, {"changes"}} {
+	// A feed's first failure only starts its timeout, so even the shortest one lets the command see the 401.
+	for _, command := range [][]string{{"restore", f.dir}, {"backup", t.TempDir(), "--wait=1ms"},
+		{"changes", "--retry-for=1ms"}} {
 		t.Run(command[0], func(t *testing.T) {
-			t.Parallel() // a command keeps trying for a while before it gives up
 			expectRun(t, 1, "a token with a sufficient role", append(command, "--gateway", gateway.URL)...)
 		})
 	}

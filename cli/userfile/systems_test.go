@@ -9,13 +9,14 @@ import (
 )
 
 // transcript returns the users of a file as JSON, followed by the notes and rejections.
-func transcript(t *testing.T, file string, options Options) (text string) {
+func transcript(t *testing.T, file string, options Options) string {
 	got := readText(t, file, options)
+	var text []byte
 	for _, user := range got.users {
 		line, _ := json.Marshal(user)
-		text += string(line) + "\n"
+		text = append(append(text, line...), '\n')
 	}
-	return text + got.said
+	return string(text) + got.said
 }
 
 func TestEachSystem(t *testing.T) {

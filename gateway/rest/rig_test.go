@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -101,6 +102,12 @@ func withEnoughTime(t *testing.T, test func(deadline time.Duration) error) {
 	if err := test(deadline); err != nil {
 		t.Fatalf("with a deadline of %v: %v", deadline, err)
 	}
+}
+
+// runBeside starts a subtest that mostly waits. Unlike a parallel one, it starts at once and takes no turn from the
+// tests that need a CPU. The caller must wait for the group.
+func runBeside(t *testing.T, group *sync.WaitGroup, name string, test func(*testing.T)) {
+	group.Go(func() { t.Run(name, test) })
 }
 
 // mentions returns an error unless a response's body contains all the texts.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -92,6 +93,7 @@ func TestNetHTTPErrorsAreProblems(t *testing.T) {
 	address := r.serveAsMain(ample)
 	const host = "Host: x\r\n"
 	const get, post = "GET /api/user HTTP/1.1\r\n" + host, "POST /api/user HTTP/1.1\r\n" + host
+	var cases sync.WaitGroup // the gateway lingers for a second before it closes each connection
 	for name, k := range map[string]struct {
 		text   string
 		status int
@@ -123,19 +125,22 @@ func TestNetHTTPErrorsAreProblems(t *testing.T) {
 			501, "transfer encoding"},
 		"identity": {post + "Transfer-Encoding: identity\r\nContent-Length: 2\r\n\r\n{}", 501, "transfer encoding"},
 	} {
-		all := talk(t, address, k.text)
-		if len(all) != 1 || all[0].Status != k.status {
-			t.Errorf("%s: %d answers, %+v, expected %d", name, len(all), all, k.status)
-			continue
-		}
-		got := all[0]
-		gatewaytest.CheckProblem(t, got)
-		h := got.Header
-		if len(h.Get("X-Request-Id")) != 36 || h.Get("Tandem-Nodes-Touched") != "0" || h.Get("Connection") != "close" ||
-			h.Get("Date") == "" || !strings.Contains(got.Body, k.says) {
-			t.Errorf("%s: %v %s, expected %q", name, h, got.Body, k.says)
-		}
+		runBeside(t, &cases, name, func(t *testing.T) {
+			all := talk(t, address, k.text)
+			if len(all) != 1 || all[0].Status != k.status {
+				t.Fatalf("%d answers, %+v, expected %d", len(all), all, k.status)
+			}
+			got := all[0]
+			gatewaytest.CheckProblem(t, got)
+			h := got.Header
+			if len(h.Get("X-Request-Id")) != 36 || h.Get("Tandem-Nodes-Touched") != "0" || h.Get("Connection") != "close" ||
+				h.Get("Date") == "" || !strings.Contains(got.Body, k.says) {
+				t.Errorf("%v %s, expected %q", h, got.Body, k.says)
+			}
+		})
 	}
+	cases.Wait()
+
 	text := r.Must(200, "GET", "/metrics", "").Body
 	for _, want := range []string{`{operation="unparsed",status="431"} 2`, `{operation="unparsed",status="417"} 1`,
 		`{operation="unparsed",status="501"} 3`} {

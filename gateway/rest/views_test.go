@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -114,8 +115,10 @@ func TestNotLeaderLeadsToTheOtherReplica(t *testing.T) {
 // TestBothReplicasDown expects a response with a reason at the deadline, after both have been tried.
 func TestBothReplicasDown(t *testing.T) {
 	t.Parallel()
+	var cases sync.WaitGroup
+	defer cases.Wait()
 	for _, how := range []string{"deaf", "silent", "gone", "not leader"} {
-		t.Run(how, func(t *testing.T) {
+		runBeside(t, &cases, how, func(t *testing.T) {
 			withEnoughTime(t, func(deadline time.Duration) error { return testBothReplicasDown(t, how, deadline) })
 		})
 	}
