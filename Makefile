@@ -39,12 +39,15 @@ RACEFLAGS := -race -gcflags=all=-dwarf=false
 # do not, so the race detector, under which they take ten times as long, skips them.
 REPEATING_TESTS := TestPowerLoss.* TestFlippedBitInTheWALIsCorruption TestAGetNeverHidesAnUnreadableBlock \
   TestReplayMatchesTheVerdict TestCopiesFromAnyMomentsOfAnOperation TestTheCurlRecipeRuns TestTheExampleClients \
-  TestTheMirrorExampleRuns TestEndlessInputIsRefused TestSalvageAfterDamageAtEveryByte
+  TestTheMirrorExampleRuns TestEndlessInputIsRefused TestSalvageAfterDamageAtEveryByte \
+  TestNoIndexMakesAQueryMuchDearerThanAScan
 # All unit tests that take seconds of CPU time.
 SLOW_TESTS := $(REPEATING_TESTS) TestAPurgeRemovesStaleReservations TestAPurgeStartsByItselfAndWaitsForScans \
   TestBothReplicasCompactAfterAMassDelete TestALookupRespondsLikeAnIndexOrAScan TestEveryWalkVisitsEachUserOnce \
   TestLargestUsersWithAttributesAreRestored TestInterruptedUndoIsRepeated TestResumedRestoreKeepsItsState \
-  TestSimRepeats TestSimSameTrace TestServiceAfterAStallOfACandidate TestServiceLeaderKilled TestServiceRecordsRoundTrip
+  TestSimRepeats TestSimSameTrace TestServiceAfterAStallOfACandidate TestServiceLeaderKilled TestServiceRecordsRoundTrip \
+  TestSimUnique TestSimRareSituations TestLastCopyScriptsReachTheirSituations TestExemptionsOfANewCluster \
+  TestPlantedBugsApply
 # The packages that call RocksDB, or read its files or errors.
 STORAGE := ./node/store ./node/wal ./node/migrate ./node/offline ./node/startup ./node/disk
 FUZZTIME := 10s
@@ -208,13 +211,14 @@ upgrade: build build-release ## test a rolling upgrade from the last release to 
 # "make test" must be quick on a new machine:
 # - It omits the OpenAPI validator, which takes four minutes of CPU time to compile, SLOW_TESTS, most of TestSim's
 #   seeds, and the unit tests of bench, which take long to link. FULL=1 includes them all, and .ci/run sets it.
-# - GOGC speeds up the compiler. It is removed from the environment of the tests.
+# - GOGC speeds up the compiler and the unit tests. The smoke test and FULL=1 start real servers, so they drop it.
 # - go vet is left to "make lint".
 # - Many tests wait for timeouts, so more packages and tests run at a time than there are CPUs.
-GOTEST = GOGC=400 go test -exec "env -u GOGC $(TEST_RUNNER)" -vet=off -parallel 8 \
+GOTEST = GOGC=400 go test -exec "env $(DROP_GOGC) $(TEST_RUNNER)" -vet=off -parallel 8 \
   $(if $(FULL),-tags openapi,-short -skip '^($(subst $() ,|,$(SLOW_TESTS)))$$')
+DROP_GOGC = $(if $(FULL)$(filter smoke-test,$@),-u GOGC)
 # The packages whose tests take longest start first, so that the others compile meanwhile.
-SLOWEST := ./gateway/rest ./node ./cli ./node/store ./shard/sim ./shard/views
+SLOWEST := ./node ./cli ./gateway/rest ./node/disk ./node/store ./shard/sim
 
 test: deps ## run the unit tests and an end-to-end smoke test; FULL=1 adds the slow tests and those of bench, and validates responses against openapi.yaml, TESTFLAGS=go test flags
 	@$(MAKE) -j2 unit-test smoke-test
@@ -250,7 +254,7 @@ manifest-test: ## check the Kubernetes manifest against the API's types, and the
 # A test binary rejects unknown flags, so this selects the packages whose tests define -bylibrary.
 nethttp-test: deps ## run the gateway's tests with net/http serving every request, instead of the gateway's own HTTP front
 	@packages=$$(grep -rl --include='*_test.go' '"bylibrary"' ./gateway ./cli | xargs dirname | sort -u); \
-	go test -count=1 -tags openapi $$packages -bylibrary
+	go test -count=1 -vet=off -parallel 8 -tags openapi $$packages -bylibrary
 
 openapi-test: deps ## generate clients from the OpenAPI description with ogen and oapi-codegen, and run them against a cluster
 	@go test -count=1 -vet=off -tags openapi,generators ./bench/e2e -run 'TestGeneratedClients$$'
@@ -262,8 +266,9 @@ console-test: test-deps ## test the gateway's console and an HTML report in head
 	@go test -modfile=bin/console.mod -count=1 -tags openapi bench/e2e/*.go -run 'TestConsole$$|InBrowser$$' $(if $(SHOTS),-console.shots $(abspath $(SHOTS)))
 
 # -vet=off saves time: "make lint" already runs go vet, and the race build would repeat it for every dependency.
+# Many tests wait for timeouts, so more of them run at a time than there are CPUs.
 race: deps ## run the tests under the race detector, except REPEATING_TESTS; RACE=packages
-	@go test $(RACEFLAGS) -vet=off -timeout 20m -skip '^($(subst $() ,|,$(REPEATING_TESTS)))$$' $(RACE)
+	@go test $(RACEFLAGS) -vet=off -parallel $$(($$(nproc) + 2)) -timeout 20m -skip '^($(subst $() ,|,$(REPEATING_TESTS)))$$' $(RACE)
 
 # Compiles the packages for "make race" without running them, so that CI can do that while other tests run.
 race-build: deps
