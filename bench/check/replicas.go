@@ -12,6 +12,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/workload"
 	"tandem/internal/cli/dev"
+	"tandem/wire/textapi"
 )
 
 var errNodes = errors.New("cannot query the nodes")
@@ -56,10 +57,7 @@ func ReplicaFailures(r ReplicaResult) []string {
 func ShardLocations(addrs []string) (map[int][]string, error) {
 	locations := map[int][]string{}
 	for _, addr := range cluster.Follow(addrs) {
-		replicas, err := dev.QueryJSON[[]struct {
-			Shard int
-			Role  string
-		}](addr, "SHARDS")
+		replicas, err := dev.QueryJSON[[]textapi.Replica](addr, "SHARDS")
 		if err != nil {
 			return nil, fmt.Errorf("%w: send SHARDS to %s: %w", errNodes, addr, err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"tandem/internal/cli/dev"
 	"tandem/internal/host"
+	"tandem/wire/textapi"
 )
 
 // Site is a running cluster into which faults are injected.
@@ -130,7 +131,7 @@ func awaitHit(at Site, s Step) Note {
 // scrub makes a node read all users of all its shards. The node logs any corruption that it finds.
 func scrub(at Site, s Step) Note {
 	addr := at.Plan.Addrs[slices.Index(at.Plan.Names, s.Node)]
-	replicas, _ := dev.QueryJSON[[]replicaStatus](addr, "SHARDS") // if this fails, no shard is read
+	replicas, _ := dev.QueryJSON[[]textapi.Replica](addr, "SHARDS") // if this fails, no shard is read
 
 	var failures []string
 	for _, r := range replicas {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"tandem/internal/cli/dev"
+	"tandem/wire/textapi"
 )
 
 var errNotInSync = errors.New("the cluster did not get back in sync")
@@ -36,13 +37,6 @@ func AskViews(addr string) ([]View, error) {
 	return views, nil
 }
 
-// replicaStatus is one replica's entry in a node's response to SHARDS.
-type replicaStatus struct {
-	Shard int
-	LSN   uint64
-	Error string
-}
-
 // AskSync returns a node's views of all shards, and a description of what is out of sync. The description is empty if
 // every backup is in sync and none of the node's replicas reports an error.
 func AskSync(addr string) (views []View, problem string) {
@@ -56,7 +50,7 @@ func AskSync(addr string) (views []View, problem string) {
 		}
 	}
 
-	replicas, err := dev.QueryJSON[[]replicaStatus](addr, "SHARDS")
+	replicas, err := dev.QueryJSON[[]textapi.Replica](addr, "SHARDS")
 	if err != nil {
 		return views, fmt.Sprintf("query SHARDS on %s: %v", addr, err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"tandem/internal/cli/dev"
 	"tandem/internal/host"
+	"tandem/wire/textapi"
 )
 
 // takeoverLimit is how long the other nodes get to take over from a stopped one.
@@ -38,7 +39,7 @@ func AwaitPruned(ctx context.Context, at Site) error {
 
 // checkPruned returns nil if a node's WAL no longer contains the first write of at least one of its shards.
 func checkPruned(addr string) error {
-	replicas, err := dev.QueryJSON[[]replicaStatus](addr, "SHARDS")
+	replicas, err := dev.QueryJSON[[]textapi.Replica](addr, "SHARDS")
 	if err != nil {
 		return fmt.Errorf("query SHARDS: %w", err)
 	}

@@ -216,8 +216,8 @@ func TestASlowTakeoverIsNotDown(t *testing.T) {
 		{8 * time.Second, true, false, api.HealthDegraded},
 		{9 * time.Second, false, false, api.HealthDown},
 	} {
-		backup := replicaStatus{Role: "backup", Stalled: true, Recovering: c.recovering}
-		reports := []nodeReport{{Err: errNotSent}, {Shards: []replicaStatus{backup}}}
+		backup := textapi.Replica{Role: "backup", NotServing: true, Recovering: c.recovering}
+		reports := []nodeReport{{Err: errNotSent}, {Shards: []textapi.Replica{backup}}}
 		o := api.Overview{At: began.Add(c.after), Shards: describeShards(set, links, reports)}
 		unservedSince = markMoving(&o, unservedSince)
 
@@ -378,8 +378,8 @@ func TestAConnectedLeaderNeedNotServe(t *testing.T) {
 	for name, leader := range map[string]nodeReport{
 		"no replica": {},
 		"a new store": {Status: textapi.Status{Cause: readiness.CauseNoMember},
-			Shards: []replicaStatus{{Role: "leader"}}},
-		"a former role": {Shards: []replicaStatus{{Role: "backup", Stalled: true}}},
+			Shards: []textapi.Replica{{Role: "leader"}}},
+		"a former role": {Shards: []textapi.Replica{{Role: "backup", NotServing: true}}},
 	} {
 		if describeShards(set, []api.NodeHealth{{Up: true}}, []nodeReport{leader, {}})[0].Served {
 			t.Errorf("%s: the shard counts as served", name)

@@ -92,7 +92,7 @@ func TestAnOperationIsFollowedOnlyWhileItRuns(t *testing.T) {
 
 func TestTheRebuildOfADeadNodesReplicaCountsAsWorkLeft(t *testing.T) {
 	facts := map[int]shardFacts{
-		0: {sized: true, bytes: 1000, lagging: "db-3", repair: repairStatus{Done: 75, ToGo: 24}},
+		0: {sized: true, bytes: 1000, lagging: "db-3", repair: textapi.Repair{Done: 75, Remaining: 24}},
 		1: {sized: true, bytes: 1000, lagging: "db-1"},
 	}
 	o := describeOperation(&textapi.Operation{Kind: "replace", Joining: "db-3", Leaving: "db-1", Replicas: 2,

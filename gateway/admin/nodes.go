@@ -19,7 +19,7 @@ type shardFacts struct {
 
 	leader  string            // the leader's name; "" if it has not responded
 	lagging string            // the backup's name, if it is out of sync
-	repair  repairStatus      // zero if no repair is reported
+	repair  textapi.Repair    // zero if no repair is reported
 	move    *textapi.Progress // nil if no move is reported
 
 	leaderServes, backupServes bool // the replica is complete, and allowed to serve
@@ -137,7 +137,7 @@ func gatherFacts(survey NodeSurvey) map[int]shardFacts {
 				f.sized = true
 				f.bytes, f.raw = replica.Bytes, replica.RawBytes
 			}
-			if complete && !replica.Stalled {
+			if complete && !replica.NotServing {
 				f.leaderServes = f.leaderServes || isLeader
 				f.backupServes = f.backupServes || isBackup
 			}

@@ -30,7 +30,7 @@ func TestAStartingNodeIsNoStall(t *testing.T) {
 }
 
 func TestShardSizeIsThatOfItsSmallerCompleteReplica(t *testing.T) {
-	for name, replicas := range map[string][]replicaStatus{
+	for name, replicas := range map[string][]textapi.Replica{
 		"the backup has just moved":   {{Role: "leader", InSync: true, Bytes: 50}, {Role: "backup", InSync: true, Bytes: 560}},
 		"the leader has just moved":   {{Role: "leader", InSync: true, Bytes: 560}, {Role: "backup", InSync: true, Bytes: 50}},
 		"the backup is being rebuilt": {{Role: "backup", Bytes: 3}, {Role: "leader", Bytes: 50}},
@@ -66,7 +66,7 @@ func TestAWaitingOperationSaysWhatToDo(t *testing.T) {
 		cluster := api.ClusterNodes{Shards: 1, Nodes: []api.ClusterNode{{Name: "db-1", Up: c.up}}, Operation: o,
 			Ring: []string{"db-0", "db-1", "db-2", "db-3"}}
 
-		repair := repairStatus{Waits: c.waits, NoRoom: c.waits == space.NoRoomToStage}
+		repair := textapi.Repair{Waits: c.waits, NoRoom: c.waits == space.NoRoomToStage}
 		o.Stalled, o.Action = findStall(cluster, map[int]shardFacts{0: {lagging: "db-1", repair: repair}})
 		MarkIdle(o, &api.NodeOperation{Idle: stalledAfter})
 		if !strings.Contains(o.Stalled+o.Action, want) || o.Action == "" {

@@ -19,7 +19,7 @@ import (
 
 func TestStatusMarksAPartialUserCount(t *testing.T) {
 	leading := func(s int, users uint64) nodeReport {
-		return nodeReport{Shards: []replicaStatus{{Shard: s, Role: "leader", Users: users}}}
+		return nodeReport{Shards: []textapi.Replica{{Shard: s, Role: "leader", Users: users}}}
 	}
 	silent := nodeReport{Err: errors.New("timeout")}
 
@@ -48,8 +48,8 @@ func TestStatusMarksAPartialUserCount(t *testing.T) {
 
 func TestBuildingIndexes(t *testing.T) {
 	reports := []nodeReport{
-		{Shards: []replicaStatus{{Building: map[string]float64{"email": 0.5, "group": 1}}, {}}},
-		{Shards: []replicaStatus{{Building: map[string]float64{"email": 0}}}},
+		{Shards: []textapi.Replica{{Building: map[string]float64{"email": 0.5, "group": 1}}, {}}},
+		{Shards: []textapi.Replica{{Building: map[string]float64{"email": 0}}}},
 		{},
 	}
 	if got, want := buildingIndexes(reports, 2), map[string]float64{"email": 0.625, "group": 1}; !maps.Equal(got, want) {
@@ -146,9 +146,9 @@ func TestLearnerIsNeitherABackupNorCounted(t *testing.T) {
 	set := &router.ViewSet{Nodes: []router.Node{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-3"}},
 		Views: []shard.View{{Leader: 0, Backup: 1, InSync: true}}, Topology: shard.Topology{Learners: []int{2}}}
 	reports := []nodeReport{
-		{Shards: []replicaStatus{{Role: "leader", Users: 7}}, Repairs: []repairStatus{{Done: 1, ToGo: 9}}},
-		{Shards: []replicaStatus{{Role: "backup", Users: 7}}},
-		{Shards: []replicaStatus{{Role: "learner", Users: 3, Lag: 9, Stalled: true}}},
+		{Shards: []textapi.Replica{{Role: "leader", Users: 7}}, Repairs: []textapi.Repair{{Done: 1, Remaining: 9}}},
+		{Shards: []textapi.Replica{{Role: "backup", Users: 7}}},
+		{Shards: []textapi.Replica{{Role: "learner", Users: 3, Lag: 9, NotServing: true}}},
 	}
 
 	shards := describeShards(set, []api.NodeHealth{{Up: true}, {Up: true}, {Up: true}}, reports)

@@ -143,7 +143,7 @@ func TestARemovalSaysWhatItWaitsFor(t *testing.T) {
 	keeps := responding("COPIES", copiesOf(3))
 	leadsNothing := func(r removalRig) { // db-1 is dead, and db-2 has taken over
 		loseBackup(r)
-		fake.SetScript(fake.Script{"SHARDS": []replicaStatus{{Shard: 1, Role: "leader"}, {Shard: 2, Role: "leader"},
+		fake.SetScript(fake.Script{"SHARDS": []textapi.Replica{{Shard: 1, Role: "leader"}, {Shard: 2, Role: "leader"},
 			{Shard: 4, Role: "leader"}, {Shard: 5, Role: "leader"}}}, r.nodes[2])
 	}
 

@@ -30,8 +30,8 @@ func healthyWard() *ward {
 		}
 		w.reports = append(w.reports, nodeReport{Status: status})
 	}
-	w.reports[0].Shards = []replicaStatus{{Role: "backup", InSync: true}}
-	w.reports[1].Shards = []replicaStatus{{Role: "leader", InSync: true}}
+	w.reports[0].Shards = []textapi.Replica{{Role: "backup", InSync: true}}
+	w.reports[1].Shards = []textapi.Replica{{Role: "leader", InSync: true}}
 
 	return w
 }
@@ -64,7 +64,7 @@ func (w *ward) overview() api.Overview {
 
 func TestStatusUsesWhatPeersReport(t *testing.T) {
 	const one = "DEGRADED  1 problem"
-	outOfSync := []replicaStatus{{Role: "backup", Stalled: true}}
+	outOfSync := []textapi.Replica{{Role: "backup", NotServing: true}}
 
 	for name, c := range map[string]struct {
 		fault func(w *ward)
@@ -94,7 +94,7 @@ func TestStatusUsesWhatPeersReport(t *testing.T) {
 			w.reports[0].Shards = outOfSync
 			w.about(0, 1).Responds, w.about(2, 1).Responds = false, false
 		}, []string{"DOWN", "db-1 is dead"}, "although"},
-		"the backup has no lease": {func(w *ward) { w.cutOff(); w.reports[0].Shards[0].Stalled = true },
+		"the backup has no lease": {func(w *ward) { w.cutOff(); w.reports[0].Shards[0].NotServing = true },
 			[]string{"DOWN"}, "dead"},
 		"a slow path": {func(w *ward) { w.slowPaths = 1 << 1 },
 			[]string{one, "the path between this gateway and db-1"}, "suspect"},

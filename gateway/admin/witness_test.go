@@ -15,11 +15,11 @@ import (
 // The status explains each state of a shard that db-0 leads in epoch 5, while its backup db-1 is out of sync.
 func TestStatusShowsWitnesses(t *testing.T) {
 	since := time.Date(2026, 1, 2, 3, 4, 5, 0, time.Local)
-	report := func(r replicaStatus) nodeReport { return nodeReport{Shards: []replicaStatus{r}} }
+	report := func(r textapi.Replica) nodeReport { return nodeReport{Shards: []textapi.Replica{r}} }
 
-	leader := replicaStatus{Role: "leader", Epoch: 5, Replication: "witnessed", Witness: "db-2", Since: since}
+	leader := textapi.Replica{Role: "leader", Epoch: 5, Replication: "witnessed", Witness: "db-2", Since: since}
 	waiting := leader
-	waiting.Stalled = true
+	waiting.NotServing = true
 	waiting.Error = replica.NotServing(&replica.State{Known: true, Peer: "db-1", View: shard.View{Backup: 1},
 		Witness: &replica.WitnessStream{Name: "db-2"}}, 1)
 	backup := leader
@@ -37,7 +37,7 @@ func TestStatusShowsWitnesses(t *testing.T) {
 	}{
 		"witnessed": {[3]nodeReport{report(leader)}, "witnessed", api.HealthDegraded, []string{
 			"1 with one replica and a witness, 0 with one replica,", "2026-01-02 03:04:05: witnessed by db-2", "do not stop db-0 or db-2"}},
-		"alone": {[3]nodeReport{report(replicaStatus{Role: "leader", Epoch: 5, Replication: "alone", WhyAlone: "why"})},
+		"alone": {[3]nodeReport{report(textapi.Replica{Role: "leader", Epoch: 5, Replication: "alone", WhyAlone: "why"})},
 			"alone", api.HealthDegraded, []string{"0 with two replicas, 1 with one replica,", "alone: why", "one replica, on db-0"}},
 		"the witness is not ready": {[3]nodeReport{report(waiting)}, "witnessed", api.HealthDown, []string{
 			"db-0 does not serve shards 0: the backup db-1 is out of sync, and the witness db-2 is not ready",

@@ -14,6 +14,7 @@ import (
 	"tandem/shard/replica"
 	"tandem/shard/views"
 	"tandem/wire/certs"
+	"tandem/wire/textapi"
 )
 
 // Short names for the metric types.
@@ -130,9 +131,9 @@ var nodeMetrics = [...]metric{
 			return float64(r.State.Leading.Sequenced - min(r.State.Leading.Sequenced, r.LSN))
 		})},
 	{"tandem_repair_writes_to_go", "Writes still to be sent to a backup under repair.", gauge,
-		[]string{"shard", "backup"}, byRepair(func(r Repair) float64 { return float64(r.Remaining) })},
+		[]string{"shard", "backup"}, byRepair(func(r textapi.Repair) float64 { return float64(r.Remaining) })},
 	{"tandem_repair_seconds_left", "Estimated time until a repair finishes, at its current rate.", gauge,
-		[]string{"shard", "backup"}, byRepair(func(r Repair) float64 { return r.SecondsLeft })},
+		[]string{"shard", "backup"}, byRepair(func(r textapi.Repair) float64 { return r.SecondsLeft })},
 	{"tandem_scrub_timestamp_seconds", "When the shard's two replicas were last compared; 0 if never.", gauge,
 		[]string{"shard"}, byShard(func(r *Replica) float64 { return float64(r.State.Scrub.Compared) / 1000 })},
 	{"tandem_scrub_differs", "1 while the shard's two replicas are known to differ.", gauge, []string{"shard"},

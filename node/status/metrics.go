@@ -29,7 +29,7 @@ type scrape struct {
 	store    store.Figures
 	room     int64
 	conns    bus.ConnStats
-	repairs  []Repair
+	repairs  []textapi.Repair
 	witness  textapi.Witness
 	peers    []textapi.Peer
 

@@ -7,6 +7,7 @@ import (
 
 	"tandem/internal/host"
 	"tandem/node/bus"
+	"tandem/wire/textapi"
 )
 
 const (
@@ -71,7 +72,7 @@ func logProgress(log *slog.Logger, backup string, r backupRepair) {
 }
 
 // sumByBackup groups repairs by backup node. It carries over Since and MaxRemaining from the previous poll.
-func sumByBackup(before map[string]backupRepair, list []Repair, now int64) map[string]backupRepair {
+func sumByBackup(before map[string]backupRepair, list []textapi.Repair, now int64) map[string]backupRepair {
 	sums := map[string]backupRepair{}
 	for _, repair := range list {
 		r, seen := sums[repair.Backup]
@@ -101,5 +102,5 @@ func sumByBackup(before map[string]backupRepair, list []Repair, now int64) map[s
 // repairEvent reports the progress of a repair to WATCH.
 type repairEvent struct {
 	bus.WatchHeader
-	Repair
+	textapi.Repair
 }

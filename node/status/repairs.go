@@ -6,24 +6,12 @@ import (
 
 	"tandem/node/bus"
 	"tandem/shard/space"
+	"tandem/wire/textapi"
 )
 
-// Repair is the progress of one shard's repair, as REPAIR reports it.
-type Repair struct {
-	Shard       int     `json:"shard"`
-	Backup      string  `json:"backup"`
-	Snapshot    bool    `json:"snapshot"` // a snapshot is sent; the counts below are then in proportion to its users
-	Done        uint64  `json:"done"`     // number of writes already repaired
-	Remaining   uint64  `json:"toGo"`     // number of writes still to be sent
-	Rate        float64 `json:"perSecond"`
-	SecondsLeft float64 `json:"secondsLeft"`
-	Waits       string  `json:"waits,omitempty"` // why the backup has postponed the snapshot
-	NoRoom      bool    `json:"noRoom"`          // it waits for disk space
-}
-
 // Repairs lists the repairs in progress for the shards that this node leads.
-func Repairs(node *bus.Node, replicas []Replica) []Repair {
-	list := []Repair{}
+func Repairs(node *bus.Node, replicas []Replica) []textapi.Repair {
+	list := []textapi.Repair{}
 	for _, entry := range replicas {
 		r := &entry.State
 		needsRepair := r.View.Leader == node.Self && !r.View.InSync
@@ -31,7 +19,7 @@ func Repairs(node *bus.Node, replicas []Replica) []Repair {
 			continue
 		}
 
-		repair := Repair{Shard: entry.Shard, Backup: r.Peer, Snapshot: r.Repair.Snapshot, Waits: r.Repair.Postponed}
+		repair := textapi.Repair{Shard: entry.Shard, Backup: r.Peer, Snapshot: r.Repair.Snapshot, Waits: r.Repair.Postponed}
 		repair.NoRoom = strings.HasPrefix(repair.Waits, space.NoRoomToStage) // the backup's frame has no code for it
 
 		// The repair began at the time since with the LSN first, and has reached the LSN stored. A snapshot covers the

@@ -48,11 +48,11 @@ func TestLagOfDisconnectedBackup(t *testing.T) {
 }
 
 func TestASnapshotShowsItsProgress(t *testing.T) {
-	leader := Replica{Users: 399, now: 3e9, State: replica.State{View: shard.View{Backup: 1}, Leading: replica.Leading{Sequenced: 1000},
+	leader := Replica{Replica: textapi.Replica{Users: 399}, now: 3e9, State: replica.State{View: shard.View{Backup: 1}, Leading: replica.Leading{Sequenced: 1000},
 		Repair: replica.Repair{Compared: true, Snapshot: true, Owed: true, First: 990, Users: 100, SnapshotAt: 1e9}}}
 
 	got := Repairs(&bus.Node{}, []Replica{leader})
-	if want := (Repair{Snapshot: true, Done: 250, Remaining: 750, Rate: 125, SecondsLeft: 6}); len(got) != 1 || got[0] != want {
+	if want := (textapi.Repair{Snapshot: true, Done: 250, Remaining: 750, Rate: 125, SecondsLeft: 6}); len(got) != 1 || got[0] != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

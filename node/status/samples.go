@@ -5,6 +5,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/shard"
+	"tandem/wire/textapi"
 )
 
 // oneIf returns 1 for true and 0 for false.
@@ -83,7 +84,7 @@ func conflicts(s *scrape, c shard.Constraint) (n uint64) {
 }
 
 // byRepair yields a sample for each repair.
-func byRepair(value func(r Repair) float64) func(s *scrape) []sample {
+func byRepair(value func(r textapi.Repair) float64) func(s *scrape) []sample {
 	return func(s *scrape) (all []sample) {
 		for _, r := range s.repairs {
 			all = append(all, sample{value(r), []string{strconv.Itoa(r.Shard), r.Backup}})

@@ -1,7 +1,9 @@
 // Package textapi declares the JSON responses of the text commands with which a gateway inspects and changes a
-// cluster's nodes and indexes. Any node responds to STATUS, and to the others once it has learned the views.
+// cluster's nodes and indexes. Any node responds to the first three, and to the others once it has learned the views.
 //
 //	STATUS                                        Status
+//	SHARDS                                        a list of Replica
+//	REPAIR                                        a list of Repair
 //	NODES                                         Nodes
 //	MOVES                                         a list of Progress
 //	CHANGE [DRYRUN] ADD name host:port            ChangeResult
