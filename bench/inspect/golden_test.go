@@ -66,18 +66,18 @@ func TestEveryKindRoundTripsThroughJSON(t *testing.T) {
 
 func TestEncodeFollowsTheProtocolVersion(t *testing.T) {
 	const (
-		hello   = `{"kind":"hello","greeting":{"least":3,"most":4}}` + "\n"
-		outcome = `{"kind":"outcome","record":{"id":"a"}}` + "\n"
+		hello = `{"kind":"hello","greeting":{"least":11,"most":11}}` + "\n"
+		page  = `{"kind":"page","shard":3}` + "\n" // protocol 12 adds fields to it
 	)
 
 	for _, c := range []struct {
 		protocol, want uint64
 		lines          string
-	}{{0, wire.Most, outcome}, {4, 4, outcome}, {0, 4, hello + outcome}} {
+	}{{0, wire.Most, page}, {11, 11, page}, {0, 11, hello + page}} {
 		var out bytes.Buffer
 		err := encodeLines(encCommand{Raw: true, Protocol: c.protocol}, strings.NewReader(c.lines), &out)
 
-		want := wire.NewCodec().As(c.want).AppendFrame(nil, &wire.Message{Kind: wire.Outcome, Record: wire.Record{ID: "a"}})
+		want := wire.NewCodec().As(c.want).AppendFrame(nil, &wire.Message{Kind: wire.Page, Shard: 3})
 		if err != nil || !bytes.HasSuffix(out.Bytes(), want) {
 			t.Errorf("%+v: got %x, %v; want it to end in %x", c, out.Bytes(), err, want)
 		}
