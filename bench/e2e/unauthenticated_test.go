@@ -94,18 +94,24 @@ func visit(address string, v exposedProcess) (net.Conn, error) {
 
 // TestMemoryOfUnauthenticatedConnections measures the memory that each such connection uses.
 func TestMemoryOfUnauthenticatedConnections(t *testing.T) {
-	for _, v := range []exposedProcess{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},
+	cases := []exposedProcess{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},
 		{"gateway", true, "", false}, {"gateway", true, halfHandshake, false}, {"gateway", true, halfRequest, true},
 		{"node", false, "", false}, {"node", false, halfGreeting, false},
-		{"node", true, "", false}, {"node", true, halfHandshake, false}, {"node", true, "", true}} {
+		{"node", true, "", false}, {"node", true, halfHandshake, false}, {"node", true, "", true}}
+	addresses, processes := make([][]string, len(cases)), make([]dev.Process, len(cases))
+	for i, v := range cases {
+		addresses[i], processes[i] = startAlone(t, v)
+	}
+	time.Sleep(time.Second) // let their startup work finish
+
+	for i, v := range cases {
 		t.Run(fmt.Sprintf("%s, TLS %t, sends %.6q", v.program, v.certified, v.says), func(t *testing.T) {
-			addresses, p := startAlone(t, v)
-			time.Sleep(time.Second) // let its startup work finish
+			address, p := addresses[i][0], processes[i]
 			before, open, lock, all := resident(t, p), []net.Conn{}, sync.Mutex{}, sync.WaitGroup{}
 			for range 20 {
 				all.Go(func() {
 					for range unauthenticatedClients / 20 {
-						conn, err := visit(addresses[0], v)
+						conn, err := visit(address, v)
 						if err != nil {
 							t.Error(err)
 							return
