@@ -97,3 +97,20 @@ func TestCursorsSurviveAnIndex(t *testing.T) {
 		}
 	}
 }
+
+func TestAFieldIndexReportsItsSize(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	plan.Shards, plan.Indexes = 3, "created"
+	c := startPlan(t, plan)
+	c.importBenchUsers(0, 3000)
+
+	c.flushAndStop(0) // only table files count
+	c.start(0)
+	awaitText(t, "the size of the index", func() (string, error) {
+		var list api.ClusterIndexes
+		err := json.Unmarshal([]byte(c.must(200, "GET", "/admin/indexes", "").body), &list)
+		hasSize := func(i api.IndexStatus) bool { return i.Name == "created" && i.Bytes > 0 }
+		return fmt.Sprint("has a size: ", slices.ContainsFunc(list.Indexes, hasSize)), err
+	}, "has a size: true")
+}
