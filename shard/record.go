@@ -77,5 +77,5 @@ func RecordText(r *Record) int { return len(r.Name) + len(r.Email) + len(r.Attri
 // EntryText returns the bytes of text in an entry: those of its user, and the replaced values.
 func EntryText(e *Entry) int { return len(e.Name) + len(e.Email) + len(e.Attributes) + len(e.Replaced) }
 
-// IsExtended reports whether a user has attributes or times, which releases before capability.Attributes do not know.
+// IsExtended reports whether a user has attributes or times.
 func IsExtended(r *Record) bool { return r.Attributes != "" || r.Created != 0 || r.Updated != 0 }

@@ -1,7 +1,7 @@
 package shard
 
 // Tenure says who has led a shard lately, so that a returning copy can tell whether its last writes were committed
-// (rule R95). It is zero before capability.Tenures.
+// (rule R95).
 type Tenure struct {
 	Since       uint64 // the first epoch of the present leader
 	Former      int    // the node that led before it

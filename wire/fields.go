@@ -14,7 +14,7 @@ type field struct {
 	name   string // the field's name in error messages and in the frame table
 	encode func(*msgpack.Encoder, *Message) error
 	decode func(*decoder, *Message) error
-	since  uint64 // first version with this field
+	since  uint64 // first version with this field; 0 if all have it
 	until  uint64 // last version with this field; 0 if it has not been removed
 	shape  Shape
 }
@@ -26,12 +26,18 @@ func inVersion(f *field, version uint64) bool {
 
 // newField returns a field that exists in every version.
 func newField(shape Shape, encode func(*msgpack.Encoder, *Message) error, decode func(*decoder, *Message) error) field {
-	return field{name: shape.Name, encode: encode, decode: decode, since: Least, shape: shape}
+	return field{name: shape.Name, encode: encode, decode: decode, shape: shape}
 }
 
 // addedIn returns a copy of a field that exists only from the given version on.
 func addedIn(version uint64, f field) field {
 	f.since = version
+	return f
+}
+
+// removedIn returns a copy of a field that exists only before the given version.
+func removedIn(version uint64, f field) field {
+	f.until = version - 1
 	return f
 }
 

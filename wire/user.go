@@ -13,7 +13,6 @@ type Record struct {
 	Group           int64
 	Epoch, LSN      uint64
 
-	// Protocol versions before capability.AttributeFrames do not transmit these.
 	Attributes       string // a JSON object; "" if the user has none
 	Created, Updated int64  // in Unix milliseconds; 0 if unknown
 }
@@ -34,7 +33,7 @@ type Entry struct {
 }
 
 // Before has a user's indexed fields as they were before an update or a delete, so that a replica can remove the old
-// index records. Protocol version 3 does not transmit it.
+// index records.
 type Before = struct {
 	Known     bool
 	EmailHash uint32
@@ -66,7 +65,7 @@ const (
 	HasAttributes // the record's attributes are a merge patch
 
 	HasCreated // Replace sets the creation time to the record's
-	OldClient  // the write is relayed for a client whose protocol version has no attributes
+	_
 
 	NoPrivate     // the caller may not write private attributes
 	ErasesPrivate // Replace, or a patch that removes all attributes, does not keep the private ones

@@ -20,11 +20,9 @@ type ListQuery struct {
 	Search search.Query // all conditions, and the order
 	Empty  []string     // the fields, as in a term, by whose empty value it selects users
 
-	// The conditions that the frames of protocol version 5 can carry. They must not stand in for Search unless
-	// FitsInSimple reports that it has no others.
-	Filter      shard.Filter
-	Simple      search.SimpleQuery
-	simpleTerms int // how many of the terms of Search they make
+	// The conditions that have a parameter of their own. Search has them too.
+	Filter shard.Filter
+	Simple search.SimpleQuery
 
 	IsSearch  bool // it has a condition other than an IndexedValue, or an order
 	IsGeneral bool // it has an Expression
@@ -38,10 +36,6 @@ type ListQuery struct {
 	parameters url.Values // as given, for the links
 	loose      []string   // the names of those in which a plus may be a space
 }
-
-// FitsInSimple reports whether Filter and Simple hold all the conditions of a query. It counts terms, so a new kind of
-// condition cannot be left out of a frame by an oversight.
-func FitsInSimple(q *ListQuery) bool { return len(q.Search.Terms) == q.simpleTerms }
 
 // MayScanAll reports whether the response to a query may have to wait for a scan of all users.
 func MayScanAll(q *ListQuery) bool { return q.IsGeneral || (q.IsSearch && q.Search.Count) }
@@ -70,9 +64,7 @@ func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []Fiel
 	bad = append(bad, badSearch...)
 
 	exact := slices.DeleteFunc(names, func(name string) bool { return slices.Contains(loose, name) })
-	simpleTerms := search.Compile(q.Filter, &q.Simple, exact)
-	q.simpleTerms = len(simpleTerms)
-	q.Search.Terms = append(simpleTerms, laterTerms...)
+	q.Search.Terms = append(search.Compile(q.Filter, &q.Simple, exact), laterTerms...)
 
 	// The filter.
 	if text := values.Get("filter"); strings.TrimSpace(text) != "" {

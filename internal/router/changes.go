@@ -1,7 +1,6 @@
 package router
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -16,9 +15,6 @@ const (
 	changesTimeout  = time.Second
 	feedPageTimeout = time.Second
 )
-
-// errOutdated is the class of errors for a request that the node's protocol version does not support.
-var errOutdated = errors.New("outdated node")
 
 // ReadChanges sends each node its queries in one frame, and returns a reply for each query. The failure of one node
 // does not affect the replies of the others.
@@ -85,7 +81,6 @@ func splitEvents(node string, cursors []wire.Cursor, got reply) []feed.Reply {
 	failure.State = shard.ChangesUnavailable
 	if got.err != nil {
 		failure.Reason = got.err.Error()
-		failure.Outdated = errors.Is(got.err, errOutdated)
 	}
 
 	return slices.Repeat([]feed.Reply{failure}, len(cursors))

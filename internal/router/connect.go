@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
@@ -130,9 +129,6 @@ func newSession(c *peer.Conn) session {
 		clockOffset: c.Offset,
 		largePass:   make(chan struct{}),
 		ended:       make(chan struct{}),
-	}
-	if c.Theirs.Most < capability.RecoveryGreeting { // the node cannot report a recovery, so assume that it agrees
-		s.recovered = c.Mine.Recovered
 	}
 	return s
 }

@@ -29,11 +29,11 @@ var ErrAbandoned = errors.New("abandoned")
 // ErrUnsupported is a class of ErrRejected: the write needs a protocol version that is not active (rule R66).
 var ErrUnsupported = errors.New("unsupported")
 
-// unsupported returns the rejection that stands in for the response of a node whose protocol version cannot carry a
-// write.
-func unsupported(feature string) *wire.Message {
+// withoutErasures returns the rejection that stands in for the response of a node whose protocol version cannot carry
+// an erasure.
+func withoutErasures() *wire.Message {
 	return &wire.Message{Kind: wire.Error, Code: wire.Unsupported,
-		Text: "this node runs a release without " + feature + "; upgrade the nodes"}
+		Text: "this node runs a release without erasures; upgrade the nodes"}
 }
 
 // ErrNotAttempted is the cause of failure of a request whose deadline passed before the first attempt.
@@ -76,7 +76,7 @@ var rejectionClasses = map[wire.Code][]error{
 // IsFinal reports whether err, from a count or a list, is an error that every replica would return, so that a retry is
 // pointless.
 func IsFinal(err error) bool {
-	return errors.Is(err, ErrNoIndex) || errors.Is(err, ErrTooMany) || errors.Is(err, ErrNoSearch)
+	return errors.Is(err, ErrNoIndex) || errors.Is(err, ErrTooMany)
 }
 
 // UnreachableText describes a node that has had no connection for longer than unreachableAfter. A time follows it, not
@@ -130,11 +130,6 @@ func disconnectedError(down downtime, cause error) error {
 		classes = append(classes, errPersistent)
 	}
 	return classified{fmt.Errorf("%s %s: %w", node, state, cause), classes}
-}
-
-// outdatedError reports that a node's protocol version cannot carry a request.
-func outdatedError(node, lack string, class error) error {
-	return classified{errors.New(node + " runs a release without " + lack), []error{class}}
 }
 
 // notMemberError reports that a request was meant for a node that has left the cluster.

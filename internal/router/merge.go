@@ -13,9 +13,6 @@ import (
 	"tandem/wire"
 )
 
-// maxListed is the most users of a group that are listed for the router to test. Beyond that, the nodes scan faster.
-const maxListed = 10_000
-
 // scan is how far a search has examined the users, and what it has found. Each response says how far it got. So no
 // user is skipped, even if the next part comes from another replica or another plan.
 type scan struct {
@@ -54,9 +51,6 @@ func startScan(l shard.Layout, j *Job) {
 func advanceScan(progress *scan, got endedExchange) (users []wire.Record, failed int, err error) {
 	for i, hits := range got.responses {
 		m := got.frames[i].message
-		if m.Kind == wire.ListBy && hits.Kind == wire.Page {
-			hits = pageAsHits(hits, m.Limit, len(progress.shards))
-		}
 		if !answers(hits, m) {
 			node := got.nodes[got.frames[i].node].Name
 			return users, i, fmt.Errorf("%s did not return the requested search results", node)
@@ -88,20 +82,6 @@ func advanceScan(progress *scan, got endedExchange) (users []wire.Record, failed
 	}
 
 	return users, got.failed, got.err
-}
-
-// pageAsHits returns a page of the users with an email or group as the response to a search.
-func pageAsHits(page *wire.Message, limit uint64, shards int) *wire.Message {
-	n := len(page.Records)
-	hits := &wire.Message{Kind: wire.Hits, Shard: page.Shard, Records: page.Records, More: uint64(n) == limit}
-	if n > 0 {
-		hits.After = []byte(page.Records[n-1].ID)
-	}
-	if hits.More && page.Users*uint64(shards) > maxListed { // the other shards have about as many
-		hits.Code = wire.TooMany
-	}
-
-	return hits
 }
 
 // answers reports whether a response is one to a frame of a search.

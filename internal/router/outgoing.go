@@ -6,7 +6,6 @@ import (
 	"tandem/internal/api"
 	"tandem/internal/capability"
 	"tandem/internal/host"
-	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -35,18 +34,9 @@ func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *req
 
 	for {
 		m := r.message
-		usesIndex := m.Kind == wire.CountBy || m.Kind == wire.ListBy
 		switch {
-		case m.Kind == wire.Changes && version < capability.ChangesFrames:
-			failRequest(r, outdatedError(link.name, "a change feed; upgrade the nodes", errOutdated))
-		case usesIndex && version < capability.IndexFrames:
-			failRequest(r, outdatedError(link.name, "indexes, so the nodes must be upgraded first", ErrNoIndex))
-		case m.Kind == wire.Search && version < searchVersion(m):
-			failRequest(r, outdatedError(link.name, "this search, so the nodes must be upgraded first", ErrNoSearch))
-		case version < capability.AttributeFrames && shard.NeedsAttributes(m.Op, m.Record.Attributes):
-			r.reply <- reply{message: unsupported("attributes and the operation replace"), attempt: r.attempt, to: r.to}
 		case version < capability.ErasureFrames && m.Op == wire.Erase:
-			r.reply <- reply{message: unsupported("erasures"), attempt: r.attempt, to: r.to}
+			r.reply <- reply{message: withoutErasures(), attempt: r.attempt, to: r.to}
 		case version < capability.ErasureFrames && m.Kind == wire.Erasures: // so its cluster cannot have any
 			r.reply <- reply{message: &wire.Message{Kind: wire.Page}, attempt: r.attempt, to: r.to}
 		case len(out.pending) >= maxPending:
@@ -71,10 +61,7 @@ func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message 
 	m := out.scratch
 	*m = *r.message
 	m.ID = out.lastID
-	m.Deadline = r.attempt.startBy + s.clockOffset        // on the node's clock; only write frames carry this field
-	if s.codec.Version() < capability.PrivateAttributes { // nothing is private yet, and the node may reject the bit
-		m.Fields &^= wire.ErasesPrivate
-	}
+	m.Deadline = r.attempt.startBy + s.clockOffset // on the node's clock; only write frames carry this field
 	if r.conditions != nil {
 		m.Match = wireCondition(r.conditions.IfMatch, s.tagSuffix)
 		m.Unless = wireCondition(r.conditions.IfNoneMatch, s.tagSuffix)

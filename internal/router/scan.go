@@ -18,9 +18,6 @@ import (
 // a long deadline of its own, so it need not hurry away from a slow node.
 const fullScanExchangeTimeout = 3 * time.Second
 
-// ErrNoSearch means that a node's protocol version cannot carry a query.
-var ErrNoSearch = errors.New("no search")
-
 var errScanUnfinished = errors.New("the scan did not reach the last user in time")
 
 // endedExchange is the frames that a node gets at once, and the results of awaitAll for them.

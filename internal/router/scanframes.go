@@ -1,7 +1,6 @@
 package router
 
 import (
-	"tandem/internal/api"
 	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
@@ -67,14 +66,15 @@ func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFr
 			own.Terms = search.ForWholeValues(own.Terms)
 		}
 		m := &wire.Message{Kind: wire.Search, Shard: uint64(s), After: []byte(rest.after), Selection: &own}
-		if own.Index != "" && protocolOf(&set.Nodes[node]) >= capability.SharedSearches {
+		m.Limit = uint64(room)
+		if own.Index != "" {
 			pageBegins, _ := firstUnfinished(progress) // s, or an earlier shard
 			m.Set = []uint64{uint64(s)}
 			m.Shard = uint64(pageBegins)
-			m.Limit = uint64(room)
 			m.Wasted = progress.wasted
-		} else {
-			fitToOneShard(j, m, room)
+		} else if own.Order != "" || own.Count {
+			// Users are stored in hash order, so each frame about halves those within the bound.
+			m.Limit = max(j.query.Limit, minFrameUsers)
 		}
 
 		// After a rejection, a frame for each shard shows which of them the node cannot serve.
@@ -119,54 +119,4 @@ func protocolOf(node *Node) uint64 {
 	}
 
 	return 0
-}
-
-// fitToOneShard completes the frame of a scan, or that of a search by an index for a node that takes no Set.
-func fitToOneShard(j *Job, m *wire.Message, room int) {
-	q := (*search.Query)(m.Selection)
-	page := int(j.query.Limit)
-	filter := j.query.Filter
-
-	switch isBuiltIn := q.Index == "email" || q.Index == "group"; {
-	case isBuiltIn && j.plan.indexed.Fields != 0: // such a node can only list their users, whom the router then tests
-		m.Kind = wire.ListBy
-		m.Selection = nil
-		m.Limit = minFrameUsers
-		filter = j.plan.indexed
-	case search.IsRanked(q): // twice the shard's share of the page usually saves a second frame
-		const spare = 3 // for a small page, whose share rounds down to nothing
-		m.Limit = uint64(min(2*page/len(j.scan.shards)+spare, page))
-		m.After = nil // it continues above a rank instead
-	case q.Order != "" || q.Count: // users are stored in hash order, so each frame about halves those within the bound
-		m.Limit = uint64(max(page, minFrameUsers))
-	default:
-		m.Limit = uint64(room)
-	}
-	m.Fields = filter.Fields
-	m.Record = wire.Record{Email: filter.Email, Group: filter.Group}
-
-	// A node of protocol version 5 gets only the Query, so a frame has one only if it holds all conditions.
-	if q.Index == "" && !j.plan.fullPages && api.FitsInSimple(j.query) {
-		m.Query = (*wire.Query)(&j.query.Simple)
-	}
-}
-
-// searchVersion returns the first protocol version that can carry a search. At an older node, the search fails with
-// ErrNoSearch without being sent.
-func searchVersion(m *wire.Message) uint64 {
-	if m.Query != nil {
-		return capability.AttributeFrames
-	}
-
-	version := uint64(capability.Selections)
-	if len(m.Set) > 0 {
-		version = capability.SharedSearches
-	} else if m.Selection.Index != "" {
-		version = capability.FieldIndexFrames
-	}
-	for _, t := range m.Selection.Terms {
-		version = max(version, search.OperatorOf(t.Op).Since)
-	}
-
-	return version
 }

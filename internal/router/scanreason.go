@@ -122,8 +122,6 @@ func scanReason(q *search.Query, failure error, needs *neededIndexes) api.ScanRe
 	// Before any advice to create an index, because the one that is on its way may suffice.
 	case errors.Is(failure, ErrBackfilling):
 		code, detail = api.ScanIndexNotReady, "its index is still being built"
-	case errors.Is(failure, ErrNoSearch):
-		code, detail = api.ScanIndexNotReady, "a node needs an upgrade to use an index for it"
 
 	case canCreate && needs.builtIn != nil:
 		code = api.ScanMissingIndex

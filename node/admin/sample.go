@@ -76,7 +76,7 @@ func sampler(check func(name string) error, addsUnique bool) func(*bus.Wiring, [
 		users := store.SampledUsers(&sample)
 		for _, name := range names {
 			built, slot := index.Alone(name)
-			built.Sparse = index.SparseSlots(&built.Fields, state.Version)
+			built.Sparse = index.SparseSlots(&built.Fields)
 			records := store.IndexRecords(index.Derive(&built, wiring.Layout, users, nil))
 			response.Indexes[name] = store.TableBytes(records, store.FilterEntries(slot), yield)
 		}

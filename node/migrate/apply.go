@@ -18,6 +18,10 @@ const archiveName = "archive"
 // Apply carries out a plan from Prepare. After an error or an interruption, the directory is intact in one of the two
 // formats.
 func Apply(plan Plan) error {
+	if plan.Format != store.MigratableFormat {
+		return store.RaiseFormat(plan.dir, store.NewestFormat)
+	}
+
 	// Remove the archived WAL files first, which frees as much as 1 GiB. If they were removed last, an interruption
 	// after the commit would leave them on disk forever.
 	if err := removeArchive(plan.dir); err != nil {

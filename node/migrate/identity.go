@@ -16,9 +16,6 @@ const (
 	startCounterKey = "life" // format 2's count of process starts; format 5 uses another key
 )
 
-// targetFormat is the format that this package writes.
-const targetFormat = 5
-
 // oldIdentity is the identity of a data directory in format 2.
 type oldIdentity struct {
 	Format  int    `json:"format"`
@@ -70,7 +67,7 @@ func findPosition(db database, layout shard.Layout) (position int, held []int, e
 		store.ErrDataDir, layout.Nodes)
 }
 
-// convertIdentity returns the identity in format 5. It rejects node and cluster names that were valid in format 2 but
+// convertIdentity returns the new identity. It rejects node and cluster names that were valid in format 2 but
 // no longer are; o.Node and o.Cluster can supply new names.
 func convertIdentity(old oldIdentity, position int, o Options) (store.Identity, error) {
 	node := cmp.Or(o.Node, old.Node)
@@ -84,7 +81,7 @@ func convertIdentity(old oldIdentity, position int, o Options) (store.Identity, 
 	names[position] = node
 
 	return store.Identity{
-		Format:  targetFormat,
+		Format:  store.NewestFormat,
 		Cluster: cluster,
 		Node:    node,
 		Ring:    store.PartialRing(names, node),

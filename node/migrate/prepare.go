@@ -25,8 +25,10 @@ type Options struct {
 
 // Plan is a verified migration that has not been written yet.
 type Plan struct {
-	Done     bool           // the directory needs no migration; Format is then the only other field set
-	Format   int            // if Done: the format that the directory already has
+	Format int  // the format that the directory has
+	Done   bool // it needs no migration
+
+	// These are set only for store.MigratableFormat.
 	Identity store.Identity // in the new format
 	Shards   []Shard        // the replicas that the node holds
 
@@ -55,10 +57,10 @@ func Prepare(o Options) (Plan, error) {
 	}
 
 	format, err := store.CheckFormat(o.Dir)
-	if format >= store.Format && format <= store.NewestFormat {
-		return Plan{Done: true, Format: format}, nil
+	if err == nil && format >= store.OldestFormat {
+		return prepareRaise(o.Dir, format)
 	}
-	if err != nil && format != store.MigratableFormat { // CheckFormat rejects the old format too
+	if err != nil && format != store.MigratableFormat { // CheckFormat rejects that format too
 		return Plan{}, err
 	}
 
@@ -75,7 +77,7 @@ func Prepare(o Options) (Plan, error) {
 	}
 
 	layout := shard.Layout{Nodes: old.Nodes, Shards: old.Shards}
-	plan := Plan{dir: o.Dir, sequence: db.rocks.GetLatestSequenceNumber()}
+	plan := Plan{Format: store.MigratableFormat, dir: o.Dir, sequence: db.rocks.GetLatestSequenceNumber()}
 	position, held, err := findPosition(db, layout)
 	if err != nil {
 		return Plan{}, err

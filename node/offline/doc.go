@@ -6,6 +6,6 @@
 //   - "node discard" marks one of two replicas that differ as corrupt, so that it is rebuilt from the other.
 //   - "node export" writes the users of a stopped store, or of a dropped copy, to a file.
 //   - "node forget" deletes a dropped copy. The node may be running.
-//   - "node migrate" converts a directory of an earlier format, with package migrate.
+//   - "node migrate" prepares the directory of an old release, with package migrate.
 //   - "node recover" builds a cluster from restored directories, with package recovery.
 package offline

@@ -3,7 +3,9 @@ package offline
 import (
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
+	"strings"
 
 	"tandem/node/migrate"
 	"tandem/node/store"
@@ -11,15 +13,15 @@ import (
 )
 
 // migrateHelp is the help text of "node migrate".
-const migrateHelp = "Converts a node's data directory from format 2 to the current format, in place, keeping every " +
-	"user and ETag. Stop the cluster, run it on every node, then start the cluster with the same settings. " +
-	"It verifies the data first, and is safe to interrupt and to repeat. " +
-	"The older program cannot open the directory afterwards."
+const migrateHelp = "Prepares the data directory of a cluster older than v0.10.0 for this release, in place, keeping " +
+	"every user and ETag. Stop the cluster, run it on every node, then start the cluster with the same settings. " +
+	"It is safe to interrupt and to repeat. The older program cannot open the directory afterwards. " +
+	"A directory of v0.1.0 is verified first, and only it needs --mark-corrupt, --name or --cluster."
 
 // Migrate holds the flags of "node migrate".
 type Migrate struct {
 	Data        string `help:"The node's data directory; the node must be stopped." default:"data"`
-	DryRun      bool   `name:"dry-run" help:"Verify the directory, report what would be done, and change nothing."`
+	DryRun      bool   `name:"dry-run" help:"Report what would be done, and change nothing."`
 	MarkCorrupt bool   `name:"mark-corrupt" help:"Migrate even if shards fail verification, and mark those as corrupt: the node does not serve them, and rebuilds them from their other replica."`
 	Name        string `help:"New name of the node, if the old one is no longer valid." placeholder:"NAME"`
 	Cluster     string `help:"New name of the cluster, if the old one is no longer valid; the same on every node." placeholder:"NAME"`
@@ -36,6 +38,21 @@ func (c Migrate) Run() error {
 	return nil
 }
 
+// MigrateAtStart is like Run, for a node that was started with --migrate. It only logs a failure: the node refuses a
+// directory that still needs the migration, and it can replace an unusable one by itself.
+func MigrateAtStart(dir string, log *slog.Logger) {
+	if names, _ := store.ListDir(dir); !store.ContainsStore(names) {
+		return
+	}
+
+	var report strings.Builder
+	if err := migrateDirectory(Migrate{Data: dir}, &report); err != nil {
+		log.Error("cannot migrate the data directory", "error", err)
+		return
+	}
+	log.Info("migration", "result", strings.TrimSpace(report.String()))
+}
+
 // migrateDirectory migrates one data directory and reports the result to out.
 func migrateDirectory(flags Migrate, out io.Writer) error {
 	options := migrate.Options{Dir: flags.Data, MarkCorrupt: flags.MarkCorrupt, Node: flags.Name,
@@ -46,7 +63,7 @@ func migrateDirectory(flags Migrate, out io.Writer) error {
 	}
 
 	if plan.Done {
-		fmt.Fprintf(out, "%s already has format %d; nothing to do\n", flags.Data, plan.Format)
+		fmt.Fprintf(out, "%s needs no migration (format %d); nothing to do\n", flags.Data, plan.Format)
 		return nil
 	}
 
@@ -60,7 +77,9 @@ func migrateDirectory(flags Migrate, out io.Writer) error {
 		users += s.Users
 		verified++
 	}
-	fmt.Fprintf(out, "%s: verified %s in %d shards\n", plan.Identity.Node, shard.Quantity(users, "user"), verified)
+	if len(plan.Shards) > 0 {
+		fmt.Fprintf(out, "%s: verified %s in %d shards\n", plan.Identity.Node, shard.Quantity(users, "user"), verified)
+	}
 
 	if flags.DryRun {
 		fmt.Fprintf(out, "dry run: %s can be migrated; nothing was changed\n", flags.Data)
@@ -70,7 +89,7 @@ func migrateDirectory(flags Migrate, out io.Writer) error {
 	if err := migrate.Apply(plan); err != nil {
 		return fmt.Errorf("%w; no data was lost: fix the cause and run the command again", err)
 	}
-	fmt.Fprintf(out, "migrated %s from format %d to format %d\n", flags.Data, store.MigratableFormat, store.Format)
+	fmt.Fprintf(out, "migrated %s from format %d to format %d\n", flags.Data, plan.Format, store.NewestFormat)
 
 	return nil
 }

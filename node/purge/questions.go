@@ -102,7 +102,7 @@ func ask(wiring *bus.Wiring, node int, slot shard.Slot, copies []store.AsideCopy
 		}
 	}
 	if len(queries) > 0 {
-		// A failure leaves the verdict zero, and so does the error of a release that lacks the command.
+		// A failure leaves the verdict zero.
 		_, _ = bus.QueryPeer(wiring, slot, queries...)
 	}
 

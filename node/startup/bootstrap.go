@@ -77,7 +77,7 @@ func awaitBootstrap(wiring *bus.Wiring, log wal.Log, founder bool, handshakes <-
 			return nil, log, nil
 
 		case decision.Members != nil:
-			if err := saveFounding(wiring, decision); err != nil {
+			if err := saveFounding(wiring); err != nil {
 				return nil, log, err
 			}
 

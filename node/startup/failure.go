@@ -30,7 +30,7 @@ func ExitCode(err error) int {
 	switch {
 	case errors.Is(err, ErrStopped):
 		return 0
-	case errors.Is(err, views.ErrVersion):
+	case errors.Is(err, views.ErrVersion), errors.Is(err, store.ErrUnmigrated):
 		return ExitIncompatible
 	}
 	return 1

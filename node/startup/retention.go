@@ -108,8 +108,7 @@ func queryRetentions(wiring *bus.Wiring) []space.Retention {
 	return others
 }
 
-// queryRetention sends a node's retention to results, if the node is serving. It uses the text command STATUS, which
-// earlier releases answer too.
+// queryRetention sends a node's retention to results, if the node is serving.
 func queryRetention(wiring *bus.Wiring, slot shard.Slot, results chan<- space.Retention) {
 	status, err := bus.QueryPeer(wiring, slot)
 	if err != nil {

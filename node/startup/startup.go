@@ -62,6 +62,12 @@ func Open(wiring *bus.Wiring, stop <-chan os.Signal) (Recovered, error) {
 		return Recovered{}, err
 	}
 
+	// This comes last, so that the release that wrote a store can still open it if this one has refused it.
+	wiring.Identity, err = store.Extend(wiring.DB, wiring.Identity, store.Format)
+	if err != nil {
+		return Recovered{}, err
+	}
+
 	return recovered, nil
 }
 

@@ -115,6 +115,23 @@ func OpenStopped(dir string, options StoppedOptions) (s Stopped, err error) {
 	return s, err
 }
 
+// RaiseFormat does what Extend does, for the store of a stopped node. It leaves the WAL to the node, which can recover
+// from damage that OpenStopped refuses.
+func RaiseFormat(dir string, format int) error {
+	db, err := Open(toolOptions(dir), Mode{Lenient: true})
+	if err != nil {
+		return err
+	}
+	defer Close(db)
+
+	identity, err := ReadIdentity(db)
+	if err == nil {
+		_, err = Extend(db, identity, format)
+	}
+
+	return err
+}
+
 // findMarks returns the corruption marks of the store in dir, whose entries are names. See StoppedOptions.AsNode.
 func findMarks(s Stopped, dir string, names []string, verdict walcheck.Verdict,
 	asNode bool) (map[int]shard.Mark, error) {

@@ -18,8 +18,8 @@ type Query struct {
 
 	Above, Below []byte // exclusive bounds on a user's Rank; empty for none
 
-	// Index is a field, as in Term, whose index can serve the query, or "" for a scan. A replica of protocol version 9
-	// reads that index. A later one chooses among all that it has.
+	// Index is a field, as in Term, whose index can serve the query, or "" for a scan. A replica chooses
+	// among all the indexes that it has.
 	Index string
 }
 
@@ -116,7 +116,7 @@ func IsValid(q *Query) bool {
 	isField := func(f string) bool { return slices.Contains(Fields, f) || validPath.MatchString(f) }
 	for i, t := range q.Terms {
 		op := t.Op &^ Caseless
-		isKnown := OperatorOf(op).Since != 0
+		isKnown := OperatorOf(op).Op != 0
 		hasField := op == Contains || isField(t.Field)
 		hasValue := op == Present || jsontext.Value(t.Value).IsValid()
 		isWellFormed := isKnown && hasField && hasValue

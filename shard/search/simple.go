@@ -20,8 +20,7 @@ const (
 // Attribute is the key and the text of a HasText term.
 type Attribute = struct{ Key, Text string }
 
-// SimpleQuery is a search in the form of protocol version 5, which has no terms. It converts to wire.Query, and is
-// frozen like that: any further condition is a Term, which only later versions can carry.
+// SimpleQuery holds the search parameters of a list.
 type SimpleQuery struct {
 	Text       string // words of the name or the email
 	Attributes []Attribute

@@ -153,7 +153,7 @@ func onWritten(job *Job, known Known, reply *shard.Reply) Next {
 
 	if reply.Detail != "" {
 		job.wanted = parseListed(reply.Detail)
-	} else if !Includes(job.wanted, lacking.Reservation) { // before protocol 8, a leader names one value at a time
+	} else if !Includes(job.wanted, lacking.Reservation) {
 		job.wanted = append(job.wanted, lacking)
 	}
 	job.written = true

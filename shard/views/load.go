@@ -18,8 +18,8 @@ import (
 // Load builds a process's view service from its store's saved entries, which may be in any order. A store without
 // entries is new: it accepts Raft entries and snapshots, but neither votes nor campaigns until it is a member.
 //
-// It returns ErrSaved or ErrState for corrupt data, and ErrVersion if this binary cannot read a committed entry or does
-// not support the cluster's version.
+// It returns ErrSaved or ErrState for corrupt data, and ErrVersion if this binary cannot read a committed entry or is
+// too old for the cluster's version.
 func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64) (Service, error) {
 	start := append([]uint64{mine.Member, mine.Start.Number, mine.Start.Nonce, mine.Most}, mine.Former...)
 	c := Service{

@@ -62,7 +62,6 @@ type State struct {
 	Auth        shard.Auth
 	Whereabouts []Whereabouts // at most one for each store
 
-	// These are nil before capability.Checkpoints.
 	Checkpoints []Checkpoint   // at most one for each node
 	Tenures     []shard.Tenure // by shard
 }

@@ -64,7 +64,7 @@ func OutcomeOf(m *wire.Message) shard.Reply {
 	reply := shard.Reply{Result: m.Result, Record: shard.Record(m.Record), Detail: m.Detail, Touched: int(m.Touched)}
 	if wire.NamesField(m.Result) {
 		reply.Field = m.Record.Name
-		reply.Record.Name, reply.Record.Email = "", ""
+		reply.Record.Name = ""
 	}
 
 	return reply

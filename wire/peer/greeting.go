@@ -57,9 +57,10 @@ func Introduce(kind wire.Kind, id uint64, g shard.Greeting) *wire.Message {
 // frame lists founders.
 func Hear(m *wire.Message) shard.Greeting {
 	g := &m.Greeting
+	least, most := wire.VersionsOf(g)
 	return shard.Greeting{
-		Least:       g.Least,
-		Most:        g.Most,
+		Least:       least,
+		Most:        most,
 		Cluster:     g.Cluster,
 		Role:        g.Role,
 		Name:        g.Name,

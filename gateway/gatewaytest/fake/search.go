@@ -1,8 +1,6 @@
 package fake
 
 import (
-	"cmp"
-
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
@@ -10,15 +8,13 @@ import (
 
 // search responds to a search frame. It examines at most MaxPage users, as a node does that runs out of time.
 func (s *Store) search(m *wire.Message) *wire.Message {
-	if m.Selection != nil && m.Selection.Index != "" {
+	if m.Selection.Index != "" {
 		return s.searchIndexes(m)
 	}
 
 	page := s.page(&wire.Message{Kind: wire.List, Shard: m.Shard, After: m.After, Limit: uint64(s.MaxPage)})
 
-	// A frame of protocol version 5 has no Selection, but only the simple conditions.
-	simple := search.Query{Terms: search.Compile(filterOf(m), (*search.SimpleQuery)(m.Query), nil)}
-	q := cmp.Or((*search.Query)(m.Selection), &simple)
+	q := (*search.Query)(m.Selection)
 	matcher := search.NewMatcher(q)
 
 	hits := &wire.Message{Kind: wire.Hits, Shard: m.Shard, More: len(page.Records) == s.MaxPage}

@@ -20,10 +20,6 @@ type Store struct {
 	Slots   []shard.Slot   // the nodes that Views refers to; if nil, node i is db-i
 	Indexes shard.IndexSet // which of the indexes on email and group exist
 
-	// Inactive makes the cluster one that has not activated capability.Attributes: it rejects attributes and the
-	// operation replace, and records no times.
-	Inactive bool
-
 	// The users.
 	Users map[string]wire.Record           // by id
 	Order map[int][]wire.Record            // cache for Ordered, by shard; set it to nil after changing Users
