@@ -4,8 +4,6 @@ import (
 	"encoding/hex"
 	"strings"
 	"testing"
-
-	"tandem/internal/capability"
 )
 
 // atGreeting returns the handshake of a process of the cluster with the nodes a, b and c.
@@ -198,7 +196,6 @@ func TestHandshakesWithRosters(t *testing.T) {
 		{"a drained node that knows it", added, drained, RoleNode, "b", 7, 4, OtherName},
 		{"a gateway with other nodes", added, Roster{}, RoleGateway, "g", 7, 4, ""},
 		{"the same before the first change", Roster{}, Roster{}, RoleGateway, "g", 7, 4, OtherRing},
-		{"a gateway of the previous version", added, Roster{}, RoleGateway, "g", 7, 3, OtherVersion},
 	} {
 		mine, theirs := atGreeting(RoleNode, "a"), atGreeting(c.role, c.name)
 		mine.Roster = c.mine
@@ -248,12 +245,9 @@ func TestOnlyANewNodeThatFitsAwaitsAdd(t *testing.T) {
 }
 
 func TestANodeFromBeforeARecoveryIsRejected(t *testing.T) {
-	gateway := Greeting{Most: capability.RecoveryGreeting, Role: RoleGateway, Incarnation: [16]byte{1}, Recovered: 5}
-	for most, want := range map[uint64]Misfit{capability.RecoveryGreeting: OtherStore, capability.RecoveryGreeting - 1: ""} {
-		node := Greeting{Most: most, Role: RoleNode, Incarnation: gateway.Incarnation}
-		if got, _ := Fits(gateway, node, ""); got != want {
-			t.Errorf("version %d: got %q, want %q", most, got, want)
-		}
+	gateway := Greeting{Role: RoleGateway, Incarnation: [16]byte{1}, Recovered: 5}
+	if got, _ := Fits(gateway, Greeting{Role: RoleNode, Incarnation: gateway.Incarnation}, ""); got != OtherStore {
+		t.Errorf("got %q, want %q", got, OtherStore)
 	}
 }
 

@@ -2,7 +2,6 @@ package shard
 
 import (
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -38,13 +37,8 @@ func TestWhichIntentsSupersede(t *testing.T) {
 
 func TestSupersede(t *testing.T) {
 	running, views := replacing()
-	up := []bool{true, false, true, false, true}
 	members := []uint64{1, 2, 3, 4, 5}
 	in := Intent{Kind: ReplaceNode, Leaving: "d", Name: "e", Address: "e:1"}
-
-	if _, err := Cancel(running, views, members, up); err == nil || !strings.Contains(err.Error(), "nodes replace d ") {
-		t.Errorf("a cancellation with both nodes down: got %v, want the advice to replace d", err)
-	}
 
 	next := Plan(running, in)
 	if want := []Move{{0, 3, 4}, {1, 1, 4}}; !slices.Equal(Moves(&next, views), want) {
@@ -54,8 +48,7 @@ func TestSupersede(t *testing.T) {
 		t.Errorf("got the nodes %v in the end, want a, c and e", got)
 	}
 
-	up[1] = true
-	undone, err := Cancel(next, views, members, up)
+	undone, err := Undo(next, views, members)
 	if got := NamesOf(Finish(undone).Slots); err != nil || !slices.Equal(got, []string{"a", "b", "c"}) {
 		t.Errorf("got the nodes %v and %v after a cancellation, want a, b and c", got, err)
 	}

@@ -250,7 +250,7 @@ func TestBeginExtendsAnOperationForANodeWithoutReplicas(t *testing.T) {
 	running := Plan(before, Intent{Kind: AddNode, Name: "new", Address: "new:1"})
 	up := slices.Repeat([]bool{true}, len(running.Slots))
 
-	_, err := Begin(running, Intent{Kind: DrainNode, Leaving: "new"}, viewsAt(before.Targets), up, NewestVersion)
+	_, err := Begin(running, Intent{Kind: DrainNode, Leaving: "new"}, viewsAt(before.Targets), up)
 	checkRefusal(t, err, "")
 }
 
@@ -270,17 +270,17 @@ func TestCheckDeparture(t *testing.T) {
 func TestCancelMovesReplicasBack(t *testing.T) {
 	before := founded(3, 6)
 	running := Plan(before, Intent{Kind: ReplaceNode, Leaving: "db-1", Name: "new", Address: "new:1"})
-	members, up := []uint64{1, 2, 3, 4}, []bool{true, true, true, true}
+	members := []uint64{1, 2, 3, 4}
 	views := viewsAt(before.Targets)
 	views[0].Backup = 3
 
-	undone, err := Cancel(running, views, members, up)
+	undone, err := Undo(running, views, members)
 	want := []Move{{Shard: 0, From: 3, To: 1}}
 	if got := Moves(&undone, views); err != nil || !slices.Equal(got, want) || undone.Operation.Replicas != 1 {
 		t.Fatalf("got the moves %v of %d, %v; want %v", got, undone.Operation.Replicas, err, want)
 	}
 	if running.Slots[1].Status != SlotLeaving {
-		t.Error("Cancel modified its argument")
+		t.Error("Undo modified its argument")
 	}
 
 	restored := before
@@ -289,14 +289,12 @@ func TestCancelMovesReplicasBack(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, restored)
 	}
 
-	_, err = Cancel(before, views, members, up)
+	_, err = Undo(before, views, members)
 	checkRefusal(t, err, "no operation is running")
-	_, err = Cancel(undone, views, members, up)
+	_, err = Undo(undone, views, members)
 	checkRefusal(t, err, "already being undone")
-	_, err = Cancel(running, views, []uint64{1, 0, 3, 4}, up)
+	_, err = Undo(running, views, []uint64{1, 0, 3, 4})
 	checkRefusal(t, err, "db-1 has already been removed")
-	_, err = Cancel(running, views, members, []bool{true, false, true, true})
-	checkRefusal(t, err, "db-1 is dead")
 }
 
 func TestSetAddress(t *testing.T) {

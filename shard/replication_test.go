@@ -3,8 +3,6 @@ package shard
 import (
 	"strings"
 	"testing"
-
-	"tandem/internal/capability"
 )
 
 func TestWhyAlone(t *testing.T) {
@@ -13,10 +11,9 @@ func TestWhyAlone(t *testing.T) {
 		"needs a snapshot":         {Witness: "db-2", NeedsSnapshot: true},
 		"db-2 stopped responding":  {Witness: "db-2", WitnessLate: true},
 		"db-2 lost its data":       {Witness: "db-2"},
-		"--alone-after 0":          {Version: capability.Witnesses, Known: true},
-		"need protocol 4":          {Enabled: true, Version: capability.Witnesses - 1, Known: true},
-		"when the leader started":  {Enabled: true, Version: capability.Witnesses},
-		"no third node responded ": {Enabled: true, Version: capability.Witnesses, Known: true},
+		"--alone-after 0":          {Known: true},
+		"when the leader started":  {Enabled: true},
+		"no third node responded ": {Enabled: true, Known: true},
 	} {
 		if got := WhyAlone(before); !strings.Contains(got, want) {
 			t.Errorf("%+v: got %q, want it to contain %q", before, got, want)

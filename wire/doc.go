@@ -13,37 +13,38 @@
 // form, and the body, an array that starts with the kind and the request id. Any msgpack tool can therefore read a
 // capture, and every frame starts with the byte 0xce. This frame requests user 13AE742, which is in shard 3 of 24:
 //
-//	ce 00 00 00 0c 94 05 02 03 a7 31 33 41 45 37 34 32
+//	ce 00 00 00 0d 95 05 02 03 a7 31 33 41 45 37 34 32 00
 //
 //	ce               msgpack's format byte for a uint32
-//	00 00 00 0c      body length, big-endian: 12 bytes; the limit is 1 MiB (1048576)
-//	94               the body: an array of 4 elements
+//	00 00 00 0d      body length, big-endian: 13 bytes; the limit is 1 MiB (1048576)
+//	95               the body: an array of 5 elements
 //	05               kind 5, get
 //	02               request id 2, which the response will repeat
 //	03               shard 3
 //	a7 31 33 … 32    id, a string of 7 bytes: 13AE742
+//	00               revision 0: the id is a user's
 //
-// The response is an outcome frame, here in version 4. It carries user data, so its last element is a checksum:
+// The response is an outcome frame. It carries user data, so its last element is a checksum:
 //
-//	ce 00 00 00 21 97 07 02 01 01 96 a7 31 33 41 45 37 34 32 a3 41 64 61 a5 61 64 61 40 78 07 01 2a 90
-//	  ce e7 72 de d2
+//	ce 00 00 00 24 97 07 02 01 01 99 a7 31 33 41 45 37 34 32 a3 41 64 61 a5 61 64 61 40 78 07 01 2a 00 00 a0 90
+//	  ce 49 77 57 c6
 //
 //	97 07 02         an array of 7 elements, kind 7, request id 2
 //	01 01            result 1 (found), 1 node touched
-//	96 a7 31 … 2a    record: id, name, email, group, epoch, lsn
+//	99 a7 31 … a0    record: id, name, email, group, epoch, lsn, created, updated, attributes
 //	90               times: empty, because the request was fast
-//	ce e7 72 de d2   CRC32C of the preceding bytes of the body
+//	ce 49 77 57 c6   CRC32C of the preceding bytes of the body
 //
 // A connection starts with a handshake. The dialer sends hello; the node responds with welcome, or sends an error and
 // closes the connection. Frames are simple enough to type. This is a hello and a ping for a cluster with 24 shards and
 // the nodes db-0, db-1 and db-2, in that order (f3 2a … 57 is the hash of "db-0,db-1,db-2"):
 //
-//	ce 00 00 00 2f 93 01 01 9e 03 03 a6 74 61 6e 64 65 6d a7 67 61 74 65 77 61 79 a7 62 79 2d 68 61 6e 64 a0 c4 00
-//	  cf f3 2a 34 5b 60 dc 6f 57 18 00 00 00 00 00
+//	ce 00 00 00 33 93 01 01 dc 00 11 07 07 a6 74 61 6e 64 65 6d a6 63 6c 69 65 6e 74 a7 62 79 2d 68 61 6e 64 a0 c4 00
+//	  cf f3 2a 34 5b 60 dc 6f 57 18 00 00 00 00 00 00 90 00
 //	ce 00 00 00 03 92 03 02
 //
-//	{ printf '\xce\x00\x00\x00\x2f\x93\x01\x01\x9e\x03\x03\xa6tandem\xa7gateway\xa7by-hand\xa0\xc4\x00'
-//	  printf '\xcf\xf3\x2a\x34\x5b\x60\xdc\x6f\x57\x18\x00\x00\x00\x00\x00'
+//	{ printf '\xce\x00\x00\x00\x33\x93\x01\x01\xdc\x00\x11\x07\x07\xa6tandem\xa6client\xa7by-hand\xa0\xc4\x00'
+//	  printf '\xcf\xf3\x2a\x34\x5b\x60\xdc\x6f\x57\x18\x00\x00\x00\x00\x00\x00\x90\x00'
 //	  printf '\xce\x00\x00\x00\x03\x92\x03\x02'; } | nc -N 127.0.0.1 7400 | od -A d -t x1z
 //
 // # Versions
@@ -54,20 +55,15 @@
 // side dials. A new version may:
 //
 //   - add or remove fields after the kind and request id. Each field has a first version and may have a last one.
-//   - add kinds. Version 4 adds the kinds from 26 on.
+//   - add kinds.
 //   - append elements to the greeting. A sender writes the greeting of its highest version, because it does not know
-//     the peer's versions yet. An older receiver skips the elements that it does not know. Version 4 appends
-//     revision and slots.
+//     the peer's versions yet. An older receiver skips the elements that it does not know.
 //
-// Version 5 adds attributes and times to each record, and the kinds from 39 on. Version 6 adds those from 41 on,
-// and the selection of a search. Version 7 adds those from 42 on: a witness that is also a learner uses position and
-// stored for its suffix, and copyend and copied for its new replica. A former replica sends the leader a fetch, and
-// gets stored if the shard is served and in sync. Version 8 has the same frames, and allows unique arrays.
-// Version 9 adds the fields replaced, indexrevision, indexed and index, for indexes on any field.
-// Version 10 responds to that fetch with served instead, and adds its field at. It also adds sync to leaseping,
-// and the fields of a search of several shards. Version 11 adds echo, and two more bits of state.
-// Version 12 adds the position of a page, authrevision, authrequired, erasures and the operation erase.
-// A client of an earlier version gets an error instead of a user that has attributes, and no times.
+// This build supports versions 11 and 12. Version 12 adds the position of a page, authrevision, authrequired, erasures
+// and the operation erase. It removes fields, email, group, query and more from search; in version 11 they are ignored.
+//
+// A greeting with the role client and the range 7 to 7 is that of the manual's client, which works with every release.
+// It stands for the lowest version that the receiver supports.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
 // kind and request id, the first two elements of the greeting, and the kinds error and hello.
@@ -148,9 +144,9 @@
 //	pong         response to ping: the sender's clock, and its failing health checks as text (empty if none)
 //	echo         tests whether large packets pass; the node responds with the same frame
 //	get          reads one user or, with a revision, one reservation; a backup forwards it to the leader
-//	write        creates, updates, deletes or, from version 5, replaces one user; forwarded like get. A backup puts
+//	write        creates, updates, deletes or, replaces one user; forwarded like get. A backup puts
 //	             its view's epoch into the record that it forwards, which a node that took over later refuses. The
-//	             operations reserve and fence, also from version 5, keep values unique; see shard.Reserve. The operation
+//	             operations reserve and fence, also keep values unique; see shard.Reserve. The operation
 //	             erase records that a deleted user must never be restored
 //	erasures     requests a shard's erasures after a position; the response is a page, with each hash as a name
 //	outcome      response to get and write. With the results from 10 (unreserved) on, there is no user: the record's
@@ -165,9 +161,9 @@
 //	append       log entries in LSN order, starting at lsn
 //	stored       the backup has stored and synced its log up to lsn
 //	applied      the leader has applied its log up to lsn
-//	streamerror  the stream cannot continue; code and text give the reason. From version 5, the code busy postpones a
+//	streamerror  the stream cannot continue; code and text give the reason. The code busy postpones a
 //	             snapshot, and the stream stays open
-//	snapbegin    starts a snapshot of the shard as of lsn. From version 5, bytes is the disk space that it needs
+//	snapbegin    starts a snapshot of the shard as of lsn. Bytes is the disk space that it needs
 //	snapdata     a chunk of the snapshot's records
 //	storedpiece  the latest chunk is stored and synced; the leader waits for this before it sends more
 //	snapend      completes the snapshot. entries is the request-id window: the recent writes by which a replica
@@ -190,7 +186,7 @@
 //	             and is acknowledged with stored
 //	fetch        requests the suffix after lsn, which is where the backup's log ends
 //	suffix       response to fetch, once the witness has stopped accepting that epoch's writes. The suffix reaches from
-//	             base+1 to lsn; entries holds the next ones that the backup lacks. From version 5, the leader may fetch
+//	             base+1 to lsn; entries holds the next ones that the backup lacks. The leader may fetch
 //	             too, to repair its backup. It gets entries at once, and the witness keeps accepting writes
 //	changes      requests the committed writes of shards, for the change feed
 //	events       response to changes. For each cursor, runs describes the consecutive writes that follow it. entries has
@@ -204,17 +200,16 @@
 //	listby       like list, for the same users; the pages' "users" field counts only them
 //	matches      response to countby. records is empty, or has all the counted users, in the order of counts and then
 //	             in list order; that saves most email lookups a second request
-//	search       scans one shard in list order, for at most limit users that match query and, as fields says, the email
-//	             and the group. It needs no index. The replica stops after about 20 ms or 512 KiB. With index, it
-//	             examines only the users whom indexes propose. From version 10, such a search can be for all of
-//	             shards, which ascend: after then applies to the first, and shard is where the whole page begins.
-//	             With more, which only version 10 sends, the indexes may waste more than a scan would cost
+//	search       scans one shard in list order, for at most limit users that match selection. It needs no index. The
+//	             replica stops after about 20 ms or 512 KiB. With index, it examines only the users whom indexes
+//	             propose. Such a search can be for all of shards, which ascend: after then applies to the first, and
+//	             shard is where the whole page begins
 //	hits         response to search. after is the last user that was examined, and empty if there was none. If more is
-//	             true, the shard may have further users, and the next search continues after that one. From
-//	             version 6, users is the number of matches if the selection asks for a count, and otherwise 0. For a
-//	             search with shards, all users up to rank have been examined, and so have all up to after in shard and
-//	             those of earlier shards. An ordered one has only the first limit matches among them. code is toomany
-//	             if a scan must do the rest. wasted is work, in scanned users, whose sum the next search repeats
+//	             true, the shard may have further users, and the next search continues after that one. users is the
+//	             number of matches if the selection asks for a count, and otherwise 0. For a search with shards, all
+//	             users up to rank have been examined, and so have all up to after in shard and those of earlier
+//	             shards. An ordered one has only the first limit matches among them. code is toomany if a scan must
+//	             do the rest. wasted is work, in scanned users, whose sum the next search repeats
 //	private      the keys of the private attributes, separated by spaces; the highest revision counts. It precedes the
 //	             first response that follows a change. The users in frames are whole, so the receiver hides these keys
 //	served       response to the fetch of a node that has lost its role in the shard, if the leader serves with its
@@ -259,27 +254,24 @@
 //	                        the committed log ends at the horizon. State is 0 found, 1 unavailable, 2 expired (the next
 //	                        write is gone) or 3 diverged (the position is not in the log)
 //	known                   [start nonce]: the latest start of the dialer's store known to the cluster; zeros if none
-//	reached, resumed        from version 7: that store's latest known checkpoint; and the one with which the sender's
+//	reached, resumed        that store's latest known checkpoint; and the one with which the sender's
 //	                        process began, plus 1, or 0 until it takes part in the cluster
 //	authrevision            from version 12: unsigned integer that increases with each change of authrequired
 //	authrequired            from version 12: boolean; a gateway that takes no tokens must serve nobody
 //	founders                [store store …], at most 64: the stores that bootstrapped the cluster; empty until then
-//	record                  [id name email group epoch lsn]; group is a signed 64-bit integer. From version 5,
-//	                        [id name email group epoch lsn created updated attributes]. The times are Unix milliseconds,
+//	record                  [id name email group epoch lsn created updated attributes]. The times are Unix milliseconds,
 //	                        or 0 if unknown. attributes is a JSON object as a string, without white space or optional
 //	                        escapes, and empty if there are none. In an update it is a merge patch, which may be null
-//	query                   [text createdafter createdbefore updatedafter attributes]; attributes is [key text …], at
-//	                        most 8 pairs. Each string has at most 256 bytes, and the times are Unix milliseconds. An
-//	                        empty text or a time of 0 matches every user
-//	selection               [order descending count above below terms], from version 6; terms is
-//	                        [field value op then else …], at most 1024 groups, which replace fields and query. With an
-//	                        order, only ranks between above and below match. Package shard/search defines terms and ranks
+//	query                   ["" 0 0 0 []]
+//	selection               [order descending count above below terms]; terms is [field value op then else …], at most
+//	                        1024 groups. With an order, only ranks between above and below match. Package shard/search
+//	                        defines terms and ranks
 //	match unless            preconditions. [] is none, [1] matches a user of any version, and
 //	                        [2 epoch lsn epoch lsn …], at most 16 pairs, matches a user with one of these versions.
 //	                        The write is applied only if the user satisfies match and does not satisfy unless
-//	tokens                  from version 5: [reservation epoch lsn upto …], at most 512 (32 before version 8); see Token
-//	constraints             from version 5: [field state …], at most 32 (4 in version 5); see Constraint. With it, and in
-//	                        get and write, revision is that of the constraints, and also exists only from version 5
+//	tokens                  [reservation epoch lsn upto …], at most 512; see shard.Token
+//	constraints             [field state …], at most 32; see Constraint. With it, and in get and write, revision is
+//	                        that of the constraints
 //	shards                  [shard shard …], at most 4096
 //	times                   [queue read backup disk]: microseconds that the request spent at the node waiting in the
 //	                        queue, reading a file, waiting for the backup, and writing to disk. [] unless the request
@@ -300,18 +292,18 @@
 //	records                 [record record …], at most 1001
 //	entries                 [request result record wall …], at most 4096 groups; wall is the Unix time in milliseconds
 //	                        at which the leader gave the write its LSN
-//	befores                 since version 4: [entry emailhash group …], a user's email and group before an update or
+//	befores                 [entry emailhash group …], a user's email and group before an update or
 //	                        delete; [] while the cluster has no index. entry is the write's position in entries, from
 //	                        0. emailhash is the low 32 bits of the xxhash64 of the email in ASCII lower case. The value
 //	                        0 is reserved for an empty email, so a hash of 0 is sent as 1
-//	replaced                since version 9: [entry values …], likewise for the other indexes that the leader knew.
+//	replaced                [entry values …], likewise for the other indexes that the leader knew.
 //	                        values is a JSON object as a string, such as {"attributes.org":["acme"],"name":[]}. Each
 //	                        array has the old value, or null for none. It may be empty if the records stay.
 //	                        For a nested attribute whose path passes through an array, the old value is an array of
 //	                        the members at the path's end
-//	indexed indexrevision   since version 9: [name name …], the cluster's indexes other than email and group; and an
+//	indexed indexrevision   [name name …], the cluster's indexes other than email and group; and an
 //	                        unsigned integer that increases with each change of an index
-//	index                   since version 9: a field as in a term, whose index must serve the search, or "" for a scan.
+//	index                   a field as in a term, whose index must serve the search, or "" for a scan.
 //	                        Fails with backfilling if this replica lacks the index, and with toomany if it has too many
 //	                        candidates. If the field is also the order, the records come in that order, and after is a
 //	                        rank in both frames
@@ -333,10 +325,9 @@
 //	store              unsigned integer: the member id of the sender's store; 0 from a gateway
 //	start nonce        unsigned integers: the start number of the store, and a random number that identifies the
 //	                   process; 0 from a gateway
-//	revision slots     since version 4: the latest list of nodes that the sender knows; 0 and [] until an operator
-//	                   changes the nodes. If either side has such a list, ring is not compared, and a peer that
-//	                   supports only version 3 is rejected
-//	recovered          since version 7: the epoch of the latest "node recover" that the sender knows, or 0. A node that
+//	revision slots     the latest list of nodes that the sender knows; 0 and [] until an operator
+//	                   changes the nodes. If either side has such a list, ring is not compared
+//	recovered          the epoch of the latest "node recover" that the sender knows, or 0. A node that
 //	                   rejects a hello for this sends its welcome before it disconnects, so that both sides know
 //
 // If two greetings are incompatible, the handshake fails with an error frame. Each reason has its own code (versions,

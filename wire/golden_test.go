@@ -13,9 +13,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"tandem/internal/capability"
-	"tandem/shard/search"
 )
 
 var update = flag.Bool("update", false, "write the golden bytes instead of comparing with them")
@@ -55,7 +52,6 @@ func TestFrameTableInDocAgreesWithLayouts(t *testing.T) {
 		for _, f := range layouts[i] {
 			want = append(want, f.name)
 		}
-		want = slices.Compact(want) // a field may have a form for each version
 		if r[1] != fmt.Sprint(i) || (r[3] == "crc") != hasChecksum[i] {
 			t.Errorf("row %d says kind %s, checksum %q; the code has a checksum: %v", i, r[1], r[3], hasChecksum[i])
 		}
@@ -91,7 +87,7 @@ func TestExamplesInDocAreFrames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		codec, m := NewCodec().As(4), &Message{} // the version that doc.go gives
+		codec, m := NewCodec(), &Message{}
 		if err := codec.Decode(m, frame[HeadSize:]); err != nil {
 			t.Fatalf("%s: %v", line[1], err)
 		}
@@ -148,15 +144,12 @@ func TestGoldenBytes(t *testing.T) {
 	}
 }
 
-// A node rejects an operator that it does not know, so no released version may gain one.
-func TestOperatorVersions(t *testing.T) {
-	released := map[uint64][2]search.Op{capability.Selections: {1, 11}, capability.Affixes: {12, 13}} // the first and last that each added
-	for _, o := range search.Operators {
-		added := released[o.Since]
-		isNew := o.Op > released[capability.Affixes][1] && lastReleased < o.Since && o.Since <= Most
-		if !isNew && (o.Op < added[0] || o.Op > added[1]) {
-			t.Errorf("operator %d %q has Since %d; a new one needs %d, which wire.Most must include", o.Op, o.Name, o.Since,
-				lastReleased+1)
-		}
+// A gateway of the last release repeats some terms of a search in fields that this build sends empty.
+func TestSearchOfTheLastReleaseIsDecoded(t *testing.T) {
+	frame, _ := hex.DecodeString("ce000000449e270c02c4016b6404a00795a46c6f766501020392a4726f6c65a561646d696e96a46e616d65c3c2c40161c4016295a567726f7570a137020100a46e616d6592020509c3")
+	got, want := &Message{}, samples()[Search]
+	want.Fields, want.Record.Group, want.More = HasGroup, 7, true
+	if err := NewCodec().As(lastReleased).Decode(got, frame[HeadSize:]); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }

@@ -22,11 +22,13 @@ var written = "\x9d\x06\x01\x00\x00\xc4\x10" + strings.Repeat("\x01", 16) + "\x0
 // emptyRecord is a record of version 5 that has only an id.
 const emptyRecord = "\x99\xa1a\xa0\xa0\x00\x00\x00\x00\x00\xa0"
 
-// greetingBytes returns a hello body. Its greeting consists of the array header head, the 14 elements of version 3, and
-// the bytes in more.
-func greetingBytes(head, more string) string {
-	return "\x93\x01\x01" + head + "\x03\x03\xa0\xa0\xa0\xa0\xc4\x00\x00\x18\x00\x00\x00\x00\x00" + more
+// greetingBytes returns a hello body of version 11 whose greeting has n elements. more follows the first 14 of them.
+func greetingBytes(n byte, more string) string {
+	return "\x93\x01\x01\xdc\x00" + string(n) + "\x0b\x0b\xa0\xa0\xa0\xa0\xc4\x00\x01\x18\x00\x00\x00\x00\x00" + more
 }
+
+// greetingEnd is the last three elements of a greeting.
+const greetingEnd = "\x00\x90\x00"
 
 // TestHostileBodies checks that each body is rejected with its offset and what was expected.
 func TestHostileBodies(t *testing.T) {
@@ -105,11 +107,11 @@ func TestHostileBodies(t *testing.T) {
 			"byte 3: field counts: expected pairs of shard and users, found 1 elements"},
 		"greeting empty":        {"\x93\x01\x01\x90", "byte 3: field greeting: expected 2 to 32 elements, found 0"},
 		"greeting half a range": {"\x93\x01\x01\x91\x03", "byte 3: field greeting: expected 2 to 32 elements, found 1"},
-		"greeting short":        {"\x93\x01\x01\x92\x03\x03", "byte 3: field greeting: expected 14 elements, found 2"},
-		"greeting one short": {greetingBytes("\x9d", "")[:18],
-			"byte 3: field greeting: expected 14 elements, found 13"},
-		"greeting one more": {greetingBytes("\x9f", "") + "\x00",
-			"byte 3: field greeting: expected 14 elements, found 15"},
+		"greeting short":        {"\x93\x01\x01\x92\x0b\x0b", "byte 3: field greeting: expected 17 elements, found 2"},
+		"greeting one short": {greetingBytes(16, greetingEnd[:2]),
+			"byte 3: field greeting: expected 17 elements, found 16"},
+		"greeting one more": {greetingBytes(18, greetingEnd+"\x00"),
+			"byte 3: field greeting: expected 17 elements, found 18"},
 		"greeting long": {"\x93\x01\x01\xdc\x00\x21" + strings.Repeat("\x01", 33),
 			"byte 3: field greeting: expected 2 to 32 elements, found 33"},
 		"greeting no elements": {"\x92\x01\x01", "byte 0: expected 3 elements for kind 1, found 2"},
@@ -117,20 +119,20 @@ func TestHostileBodies(t *testing.T) {
 			"byte 3: field greeting: least: expected an unsigned integer, found 0xc0"},
 		"greeting no range": {"\x93\x01\x01\x92\x05\x03",
 			"byte 3: field greeting: most: the highest version must be at least the lowest, 5, found 3"},
-		"greeting role nil": {strings.Replace(greetingBytes("\x9e", ""), "\xa0\xa0\xa0\xa0", "\xa0\xc0\xa0\xa0", 1),
+		"greeting role nil": {strings.Replace(greetingBytes(17, greetingEnd), "\xa0\xa0\xa0\xa0", "\xa0\xc0\xa0\xa0", 1),
 			"byte 3: field greeting: role: expected a string, found 0xc0"},
-		"greeting incarnation": {strings.Replace(greetingBytes("\x9e", ""), "\xc4\x00", "\xc4\x011", 1),
+		"greeting incarnation": {strings.Replace(greetingBytes(17, greetingEnd), "\xc4\x00", "\xc4\x011", 1),
 			"byte 3: field greeting: incarnation: expected 0 or 16 bytes, found 1"},
-		"greeting lease": {strings.Replace(greetingBytes("\x9e", ""), "\x18\x00", "\x18\xff", 1),
+		"greeting lease": {strings.Replace(greetingBytes(17, greetingEnd), "\x18\x00", "\x18\xff", 1),
 			"byte 3: field greeting: lease: expected an unsigned integer, found 0xff"},
-		"two greetings": {"\x94\x01\x01" + greetingBytes("\x9e", "")[3:] + "\x00",
+		"two greetings": {"\x94\x01\x01" + greetingBytes(17, greetingEnd)[3:] + "\x00",
 			"byte 0: expected 3 elements for kind 1, found 4"},
-		"known of one": {"\x96\x02\x01" + greetingBytes("\x9e", "")[3:] + "\x05\x90\x91\x01",
+		"known of one": {"\x98\x02\x01" + greetingBytes(17, greetingEnd)[3:] + "\x05\x90\x91\x01\x00\x00",
 			"field known: expected 2 to 2 elements, found 1"},
 		"lease of 64 bits": {"\x99\x15\x00\x05\x05\xcf\xff\xff\xff\xff\xff\xff\xff\xff\x00\x90\x90\x00",
 			"byte 5: field lease: expected at most 9223372036854775807, found 18446744073709551615"},
-		"too many founders": {"\x96\x02\x01" + greetingBytes("\x9e", "")[3:] + "\x05\xdc\x00\x41" +
-			strings.Repeat("\x01", 65) + "\x92\x00\x00", "field founders: expected 0 to 64 elements, found 65"},
+		"too many founders": {"\x98\x02\x01" + greetingBytes(17, greetingEnd)[3:] + "\x05\xdc\x00\x41" +
+			strings.Repeat("\x01", 65) + "\x92\x00\x00\x00\x00", "field founders: expected 0 to 64 elements, found 65"},
 		"odd claims": {"\x95\x16\x00\x05\x00\x93\x01\x01\x01",
 			"byte 5: field claims: expected pairs of shard and epoch, found 3 elements"},
 		"claim below zero": {"\x95\x16\x00\x05\x00\x92\x01\xff",
@@ -201,27 +203,20 @@ func TestHostileBodies(t *testing.T) {
 	}
 }
 
-// TestHostileListsOfNodes is TestHostileBodies for the cluster frame, and for the end of a version 4 greeting.
+// TestHostileListsOfNodes is TestHostileBodies for the cluster frame, and for the end of a greeting.
 func TestHostileListsOfNodes(t *testing.T) {
 	cluster := func(fields string) string { return "\x98\x1d\x00" + fields + "\xce\x00\x00\x00\x00" }
-	hello := func(head, end string) string {
-		return strings.Replace(greetingBytes(head, end), "\x03\x03", "\x03\x04", 1)
-	}
 	ones := func(n int) string { return "\xdc" + string([]byte{byte(n >> 8), byte(n)}) + strings.Repeat("\x01", n) }
 
 	cases := map[string]struct{ body, want string }{
-		"no learners":    {"\x97" + cluster("\x01\x90\x90\x90")[1:], "expected 8 elements for kind 29, found 7"},
-		"ring nil":       {cluster("\x01\x90\xc0\x90\x90"), "field ring: expected an array, found 0xc0"},
-		"ring negative":  {cluster("\x01\x90\x91\xff\x90\x90"), "field ring: expected an unsigned integer, found 0xff"},
-		"long ring":      {cluster("\x01\x90" + ones(65) + "\x90\x90"), "field ring: expected 0 to 64 elements, found 65"},
-		"odd targets":    {cluster("\x01\x90\x90\x91\x01\x90"), "field targets: expected pairs of first and second"},
-		"many targets":   {cluster("\x01\x90\x90" + ones(2050) + "\x90"), "field targets: expected 0 to 2048 elements"},
-		"odd learners":   {cluster("\x01\x90\x90\x90\x91\x01"), "field learners: expected pairs of shard and node"},
-		"many learners":  {cluster("\x01\x90\x90\x90" + ones(2050)), "field learners: expected 0 to 2048 elements"},
-		"no revision":    {hello("\x9e", ""), "field greeting: expected 16 elements, found 14"},
-		"no slots":       {hello("\x9f", "\x01"), "field greeting: expected 16 elements, found 15"},
-		"after slots":    {hello("\xdc\x00\x11", "\x01\x90\x00"), "field greeting: expected 16 elements, found 17"},
-		"slots too soon": {greetingBytes("\xdc\x00\x10", "\x01\x90"), "field greeting: expected 14 elements, found 16"},
+		"no learners":   {"\x97" + cluster("\x01\x90\x90\x90")[1:], "expected 8 elements for kind 29, found 7"},
+		"ring nil":      {cluster("\x01\x90\xc0\x90\x90"), "field ring: expected an array, found 0xc0"},
+		"ring negative": {cluster("\x01\x90\x91\xff\x90\x90"), "field ring: expected an unsigned integer, found 0xff"},
+		"long ring":     {cluster("\x01\x90" + ones(65) + "\x90\x90"), "field ring: expected 0 to 64 elements, found 65"},
+		"odd targets":   {cluster("\x01\x90\x90\x91\x01\x90"), "field targets: expected pairs of first and second"},
+		"many targets":  {cluster("\x01\x90\x90" + ones(2050) + "\x90"), "field targets: expected 0 to 2048 elements"},
+		"odd learners":  {cluster("\x01\x90\x90\x90\x91\x01"), "field learners: expected pairs of shard and node"},
+		"many learners": {cluster("\x01\x90\x90\x90" + ones(2050)), "field learners: expected 0 to 2048 elements"},
 	}
 
 	// The cluster frame and the greeting both have a revision followed by slots, so test each case in both.
@@ -236,7 +231,7 @@ func TestHostileListsOfNodes(t *testing.T) {
 		"\x01" + ones(195):           "slots: expected 0 to 192 elements, found 195",
 	} {
 		cases["cluster, "+want] = struct{ body, want string }{cluster(fields + "\x90\x90\x90"), "field " + want}
-		cases["hello, "+want] = struct{ body, want string }{hello("\xdc\x00\x10", fields), "field greeting: " + want}
+		cases["hello, "+want] = struct{ body, want string }{greetingBytes(17, fields+"\x00"), "field greeting: " + want}
 	}
 
 	for name, c := range cases {

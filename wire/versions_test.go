@@ -13,20 +13,19 @@ import (
 // epoch to the greeting, lsn to the welcome frame and limit to the get frame. It also inserts the field touched at the
 // start of pong, and removes the field state from leaseping.
 func testCodec(least, most uint64) Codec {
-	table, fields := slices.Clone(layouts), greetingElements[:greetingLen(greetingElements, 3)]
+	table, fields := slices.Clone(layouts), greetingElements
 	if most > 3 {
 		later, older, between := limit, state, touched
 		later.since, older.until, between.since = 4, 3, 4
-		table[Get] = []field{shard, userID, later}
+		table[Get] = []field{shard, userID, revision, later}
 		table[Pong] = []field{between, clock, text}
-		table[LeasePing] = []field{start, at, lease, older, claims, lastEntries}
+		table[LeasePing] = []field{start, at, lease, older, claims, lastEntries, syncTime}
 		known := uintField("epoch", func(m *Message) *uint64 { return &m.Epoch })
 		known.since = 4
 		fields = append(slices.Clone(fields), known)
 		late := uintField("lsn", func(m *Message) *uint64 { return &m.LSN })
 		late.since = 4
-		table[Welcome] = []field{{}, clock, founders, known, late}
-		table[Welcome][3] = layouts[Welcome][3]
+		table[Welcome] = append(slices.Clone(table[Welcome]), late)
 	}
 	table[Hello] = []field{greetingField(fields, least, most)}
 	table[Welcome] = append([]field{greetingField(fields, least, most)}, table[Welcome][1:]...)
@@ -108,11 +107,11 @@ func TestFrameOfOtherVersionIsRejected(t *testing.T) {
 	older.version = 3
 	get := &Message{Kind: Get, ID: 2, Shard: 1, Record: Record{ID: "a"}, Limit: 6}
 	if err := older.Decode(&Message{}, newer.AppendFrame(nil, get)[HeadSize:]); !errors.Is(err, ErrFrame) ||
-		!strings.Contains(err.Error(), "expected 4 elements for kind 5, found 5") {
+		!strings.Contains(err.Error(), "expected 5 elements for kind 5, found 6") {
 		t.Error(err)
 	}
 	if err := newer.Decode(&Message{}, older.AppendFrame(nil, get)[HeadSize:]); !errors.Is(err, ErrFrame) ||
-		!strings.Contains(err.Error(), "expected 5 elements for kind 5, found 4") {
+		!strings.Contains(err.Error(), "expected 6 elements for kind 5, found 5") {
 		t.Error(err)
 	}
 }
@@ -123,6 +122,9 @@ func TestNewerCodecSpeaksOlderVersion(t *testing.T) {
 	later.version = 3
 	for _, m := range samples()[:kindCount(3)] {
 		m = sentBy(3, *m)
+		if m.Kind == Hello || m.Kind == Welcome {
+			continue // TestVersionNegotiation has those
+		}
 		if got, want := later.AppendFrame(nil, m), NewCodec().As(3).AppendFrame(nil, m); !slices.Equal(got, want) {
 			t.Errorf("kind %d: got % x, want % x", m.Kind, got, want)
 		}
@@ -130,19 +132,6 @@ func TestNewerCodecSpeaksOlderVersion(t *testing.T) {
 		if err := later.Decode(got, NewCodec().As(3).AppendFrame(nil, m)[HeadSize:]); err != nil ||
 			!reflect.DeepEqual(got, m) {
 			t.Errorf("kind %d: the round trip returned %+v, %v", m.Kind, got, err)
-		}
-	}
-}
-
-// TestVersion3SkipsTheListOfNodes checks that a release with only protocol version 3 can read this release's handshake.
-func TestVersion3SkipsTheListOfNodes(t *testing.T) {
-	for _, kind := range []Kind{Hello, Welcome} {
-		sent, got := samples()[kind], &Message{}
-		err := testCodec(3, 3).Decode(got, NewCodec().As(3).AppendFrame(nil, sent)[HeadSize:])
-
-		sent.Revision, sent.Slots, sent.Auth = 0, nil, Auth{}
-		if err != nil || !reflect.DeepEqual(got, sent) {
-			t.Errorf("kind %d: got %+v, %v; want %+v", kind, got, err, sent)
 		}
 	}
 }
@@ -175,5 +164,22 @@ func TestNegotiationDoesNotAllocate(t *testing.T) {
 	g, c := samples()[Hello].Greeting, NewCodec()
 	if n := testing.AllocsPerRun(100, func() { c, _ = c.Agree(g) }); n != 0 || before > 0 {
 		t.Errorf("got %v allocations to negotiate and %v to encode a frame, want 0", n, before)
+	}
+}
+
+func TestOnlyTheSimpleClientMayNameItsVersion(t *testing.T) {
+	for _, c := range []struct {
+		role        string
+		least, most uint64
+		accepted    bool
+	}{{"client", 7, 7, true}, {"gateway", 7, 7, false}, {"node", 7, 7, false}, {"client", 3, 7, false}, {"client", 7, 10, false}} {
+		hello := &Message{Kind: Hello, Greeting: Greeting{Least: c.least, Most: c.most, Role: c.role}}
+		heard, err := decoded(NewCodec().AppendFrame(nil, hello)[HeadSize:])
+		if err != nil {
+			t.Fatal(err)
+		}
+		if codec, ok := NewCodec().Agree(heard.Greeting); ok != c.accepted || ok && codec.Version() != Least {
+			t.Errorf("%+v: got version %d, accepted = %t", c, codec.Version(), ok)
+		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
-	"slices"
 	"testing"
 
 	"tandem/internal/capability"
@@ -101,12 +100,9 @@ func samples() []*Message {
 		{Kind: ListBy, ID: 11, Shard: 2, Offset: 5, After: []byte("k"), Limit: 100, Fields: HasEmail | HasGroup,
 			Record: Record{Email: "ada@example.org", Group: -7}},
 		{Kind: Matches, ID: 10, Counts: []ShardCount{{0, 1}, {7, 0}}, Records: []Record{r}},
-		{Kind: Search, ID: 12, Shard: 2, After: []byte("k"), Limit: 100, Fields: HasGroup, Record: Record{Group: 7},
-			Query: &Query{Text: "love", CreatedAfter: 1, CreatedBefore: 2, UpdatedAfter: 3,
-				Attributes: []struct{ Key, Text string }{{"role", "admin"}}},
+		{Kind: Search, ID: 12, Shard: 2, After: []byte("k"), Limit: 100,
 			Selection: &Selection{Terms: []Term{{Field: "group", Op: 2, Value: "7", Then: 1}}, Order: "name",
-				Descending: true, Above: []byte("a"), Below: []byte("b"), Index: "name"}, Set: []uint64{2, 5}, Wasted: 9,
-			More: true},
+				Descending: true, Above: []byte("a"), Below: []byte("b"), Index: "name"}, Set: []uint64{2, 5}, Wasted: 9},
 		{Kind: Hits, ID: 12, Shard: 2, More: true, After: []byte("m"), Records: []Record{r}, Code: TooMany,
 			Rank: []byte("r"), Wasted: 10},
 		{Kind: Private, Revision: 31, Text: "password totp"},
@@ -120,65 +116,16 @@ func samples() []*Message {
 
 // sentBy returns a sample as it is sent by a process whose highest protocol version is the given one.
 func sentBy(version uint64, m Message) *Message {
-	m.Entries, m.Records = slices.Clone(m.Entries), slices.Clone(m.Records)
-	if version < capability.AttributeFrames {
-		m.Record = plain(m.Record)
-		for i := range m.Records {
-			m.Records[i] = plain(m.Records[i])
-		}
-		for i := range m.Entries {
-			m.Entries[i].Attributes, m.Entries[i].Created, m.Entries[i].Updated = "", 0, 0
-		}
-	}
-	if version < capability.FetchExpiry && m.Kind == Fetch {
-		m.At = 0
-	}
 	if version < capability.PagePositions && m.Kind == Page {
 		m.LastEpoch, m.LSN = 0, 0
 	}
 	if version < capability.AuthFrames {
 		m.Auth = Auth{}
 	}
-	if version < capability.SyncTimes {
-		m.Sync = 0
-	}
-	if version < capability.FieldIndexFrames {
-		m.Indexed, m.IndexRevision = nil, 0
-		for i := range m.Entries {
-			m.Entries[i].Replaced = ""
-		}
-		if m.Selection != nil {
-			m.Selection = new(*m.Selection)
-			m.Selection.Index = ""
-		}
-	}
-	if version < capability.SharedSearches && (m.Kind == Search || m.Kind == Hits) {
-		m.Set, m.Code, m.Rank, m.Wasted = nil, 0, nil, 0
-		m.More = m.More && m.Kind == Hits
-	}
-	if version < capability.Selections {
-		m.Selection = nil
-	}
-	if version < capability.IndexFrames {
-		for i := range m.Entries {
-			m.Entries[i].Before = Before{}
-		}
-	}
-	if m.Kind != Hello && m.Kind != Welcome {
-		return &m
-	}
-
-	m.Greeting.Most = version
-	if version < capability.ClusterFrame {
-		m.Revision, m.Slots = 0, nil
+	if version == lastReleased && (m.Kind == Hello || m.Kind == Welcome) {
+		m.Greeting.Least, m.Greeting.Most = 3, version
 	}
 	return &m
-}
-
-// plain returns a record without its attributes and times.
-func plain(r Record) Record {
-	r.Attributes, r.Created, r.Updated = "", 0, 0
-	return r
 }
 
 // TestEarlierVersionsOmitLaterFields checks that new fields leave no trace in a frame of a released version.
@@ -257,20 +204,14 @@ func decoded(body []byte) (*Message, error) {
 	return m, nil
 }
 
-func TestTokensAndConstraintsNeedVersion5(t *testing.T) {
+func TestTokensAndConstraintsRoundTrip(t *testing.T) {
 	for _, m := range []*Message{
 		{Kind: Get, Record: Record{ID: "#a"}, Revision: 1 << 40},
 		{Kind: Write, Op: Fence, Revision: 7, Tokens: []Token{{"#a", 1, 1 << 40, 3}, {"#b", 4, 5, 6}}},
 		{Kind: Views, Revision: 7, Constraints: []Constraint{{"attributes.näme", 1}, {"email", 3}}},
 	} {
-		for version, want := range map[uint64]*Message{capability.UniqueFrames: m, capability.UniqueFrames - 1: {}} {
-			codec := NewCodec().As(version)
-			var got Message
-			err := codec.Decode(&got, codec.AppendFrame(nil, m)[HeadSize:])
-			if err != nil || got.Revision != want.Revision || !slices.Equal(got.Tokens, want.Tokens) ||
-				!slices.Equal(got.Constraints, want.Constraints) {
-				t.Errorf("version %d: got %+v, %v; want %+v", version, got, err, want)
-			}
+		if got, err := decoded(NewCodec().AppendFrame(nil, m)[HeadSize:]); err != nil || !reflect.DeepEqual(got, m) {
+			t.Errorf("got %+v, %v; want %+v", got, err, m)
 		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/space"
 	"tandem/shard/views"
@@ -24,7 +23,7 @@ func withDeadNode(nodes int) (*views.State, Survey) {
 		survey.Room[node] = 1 << 40
 	}
 
-	state := &views.State{Version: capability.Healing, Topology: shard.FoundingTopology(l, slots)}
+	state := &views.State{Version: shard.NewestVersion, Topology: shard.FoundingTopology(l, slots)}
 	for s := range l.Shards {
 		v := shard.InitialView(l, s)
 		if other := shard.PeerIn(v, 1); other != shard.NoNode {
@@ -85,7 +84,6 @@ func TestANodeGetsItsShareAfterTenMinutes(t *testing.T) {
 func TestWhyHealingWaits(t *testing.T) {
 	for want, change := range map[string]func(*views.State, Survey){
 		"":                  func(s *views.State, _ Survey) { s.Topology.Zones = shard.Zones{"a", "b", "c", "b"} },
-		"not active":        func(s *views.State, _ Survey) { s.Version = capability.Healing - 1 },
 		"another operation": func(s *views.State, _ Survey) { s.Topology.Operation.Kind = shard.AddNode },
 		"db-0 needs":        func(_ *views.State, s Survey) { s.Room[0], s.Room[2], s.Room[3] = 1<<20, 0, 0 },
 		"does not respond":  func(_ *views.State, s Survey) { clear(s.Room) },
@@ -200,7 +198,7 @@ func TestADrainKeepsWhatAHealingHasMoved(t *testing.T) {
 		state, survey := withDeadNode(nodes)
 		healed, _ := Plan(state, Wish{Without: []int{1}}, survey)
 		drained, err := shard.Begin(*healed, shard.Intent{Kind: shard.DrainNode, Leaving: "db-1"}, state.Views,
-			make([]bool, nodes), state.Version)
+			make([]bool, nodes))
 		if err != nil || drained.Operation.Healing || !slices.Equal(drained.Targets, healed.Targets) {
 			t.Errorf("%d nodes: got %+v, %v after %+v", nodes, drained, err, healed)
 		}

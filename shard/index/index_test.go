@@ -7,7 +7,6 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
 )
@@ -126,9 +125,11 @@ func drawEnabled(rng *rand.Rand, fields Fields) Enabled {
 		}
 	}
 
-	// A cluster activates sparse indexes only once. Drawing the version each time interrupts more backfills with it.
+	// Early releases built dense indexes, so a migrated store may have one, or a part of one.
 	enabled := Enable(shard.IndexSet(rng.IntN(int(both)+1)), fields)
-	enabled.Sparse = SparseSlots(&fields, capability.SparseIndexes-rng.Uint64N(2))
+	if rng.IntN(2) == 0 {
+		enabled.Sparse = SparseSlots(&fields)
+	}
 
 	return enabled
 }
@@ -222,7 +223,7 @@ func TestAnIndexKeepsItsKindUntilItIsCleared(t *testing.T) {
 	const slot = shard.NumIndexes
 	dense := Enable(both, Fields{slot: "attributes.org", "created"})
 	sparse := dense
-	sparse.Sparse = SparseSlots(&dense.Fields, capability.SparseIndexes)
+	sparse.Sparse = SparseSlots(&dense.Fields)
 	finishTasks := func(s State) State {
 		for task := NextTask(s, sparse); task.Action != Idle; task = NextTask(s, sparse) {
 			s = Finish(s, &task)

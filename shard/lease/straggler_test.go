@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -24,7 +23,6 @@ func newWard(v shard.View) *ward {
 	timing := DefaultTiming()
 	timing.AloneAfter = 1000 * ms
 	w := &ward{now: 1000 * ms, sessions: NewSessions(Config{Nodes: 3, Shards: []int{0, 1, 2}, Number: 1, Timing: timing}, 0)}
-	w.sessions[0].Version = shard.NewestVersion
 	w.learn(inSync)
 	w.run(200)
 	w.learn(v)
@@ -53,7 +51,7 @@ func (w *ward) learn(v shard.View) {
 	views := []shard.View{v, {Epoch: 1, Leader: 1, Backup: 2, InSync: true}, {Epoch: 1, Leader: 2, Backup: 0, InSync: true}}
 	Assign(w.sessions, 0, views, &shard.Topology{}, w.now)
 	for peer := range 3 {
-		w.step(peer, Event{Kind: ViewsLearnt, Views: views, Version: shard.NewestVersion})
+		w.step(peer, Event{Kind: ViewsLearnt, Views: views})
 	}
 }
 
@@ -222,17 +220,14 @@ func TestWitnessSealsOnlyForABackupThatResponds(t *testing.T) {
 	}
 }
 
-func TestBackupPingsItsWitnessFromProtocol11(t *testing.T) {
+func TestBackupPingsItsWitness(t *testing.T) {
 	views := []shard.View{{Epoch: 2, Leader: 1, Backup: 0, Witness: shard.Witness{Node: 2, Named: 2}}}
 
-	for version, want := range map[uint64]int{capability.WitnessPings - 1: 2, capability.WitnessPings: 3} {
-		sessions := NewSessions(Config{Nodes: 5, Shards: []int{0}, Timing: DefaultTiming()}, 0)
-		sessions[0].Version = version
-		Assign(sessions, 0, views, &shard.Topology{}, 0)
+	sessions := NewSessions(Config{Nodes: 5, Shards: []int{0}, Timing: DefaultTiming()}, 0)
+	Assign(sessions, 0, views, &shard.Topology{}, 0)
 
-		if got := len(slices.DeleteFunc(sessions, func(p *Session) bool { return p == nil })); got != want {
-			t.Errorf("protocol %d: got %d sessions, want %d", version, got, want)
-		}
+	if got := len(slices.DeleteFunc(sessions, func(p *Session) bool { return p == nil })); got != 3 {
+		t.Errorf("got %d sessions, want 3", got)
 	}
 }
 

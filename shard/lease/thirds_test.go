@@ -10,6 +10,9 @@ import (
 // witness when node 0 fails (rule R50).
 func TestNodeWithOneNeighbourGetsAThird(t *testing.T) {
 	views := []shard.View{{Leader: 0, Backup: 1}, {Leader: 1, Backup: 2}, {Leader: 2, Backup: 0}, {Leader: 3, Backup: 0}}
+	for s := range views {
+		views[s].InSync = true
+	}
 	topology := shard.Topology{Ring: []int{0, 1, 2, 3}}
 
 	for _, c := range []struct {

@@ -3,7 +3,6 @@ package replica
 import (
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -11,7 +10,7 @@ func TestARestartedLeaderNeverCutsTheSuffix(t *testing.T) {
 	history := []shard.Position{{Epoch: 1, LSN: 1}}
 	learn := func(epoch uint64) Event {
 		v := shard.View{Epoch: epoch, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}
-		return Event{Kind: ViewLearnt, Now: 1, Features: FeaturesOf(capability.InheritedSuffixes), Learnt: &NewView{View: v, Restarted: epoch == 2}}
+		return Event{Kind: ViewLearnt, Now: 1, Learnt: &NewView{View: v, Restarted: epoch == 2}}
 	}
 
 	for _, last := range []uint64{7, 6} {

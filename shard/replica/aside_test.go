@@ -3,7 +3,6 @@ package replica
 import (
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -37,17 +36,15 @@ func TestWorthOfAReplacedLog(t *testing.T) {
 func TestAWitnessThatMissedAnEpochSetsItsSuffixAside(t *testing.T) {
 	for name, c := range map[string]struct {
 		epoch, unbroken uint64
-		aside           bool
 		kind            AsideKind
 	}{
-		"its leader has readmitted the backup": {3, 1, false, Leftover},
-		"its leader may have restarted first":  {4, 1, true, Leftover},
-		"a loss was accepted meanwhile":        {4, 3, true, Uncertain},
+		"its leader may have restarted first": {4, 1, Leftover},
+		"a loss was accepted meanwhile":       {4, 3, Uncertain},
 	} {
 		next := &NewView{View: shard.View{Epoch: c.epoch, Backup: 1, InSync: true}, Tenure: shard.Tenure{Unbroken: c.unbroken}}
 		_, effects := drive(New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, Marker: 2, End: 9}}, 0),
-			Event{Kind: ViewLearnt, Now: 1, Features: FeaturesOf(capability.Healing), Learnt: next}, Event{Kind: SuffixDropDue})
-		if got := lastEffect(t, effects, Drop); got.Aside != c.aside || got.AsideKind != c.kind {
+			Event{Kind: ViewLearnt, Now: 1, Learnt: next}, Event{Kind: SuffixDropDue})
+		if got := lastEffect(t, effects, Drop); !got.Aside || got.AsideKind != c.kind {
 			t.Errorf("%s: got aside %t and the kind %d", name, got.Aside, got.AsideKind)
 		}
 	}
@@ -56,7 +53,7 @@ func TestAWitnessThatMissedAnEpochSetsItsSuffixAside(t *testing.T) {
 func TestAnEmptySuffixIsNotSetAside(t *testing.T) {
 	next := &NewView{View: shard.View{Epoch: 4, Backup: 1}, Tenure: shard.Tenure{Unbroken: 1}}
 	_, effects := drive(New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, Marker: 2, Base: 9, End: 9}}, 0),
-		Event{Kind: ViewLearnt, Now: 1, Features: FeaturesOf(shard.NewestVersion), Learnt: next}, Event{Kind: SuffixDropDue})
+		Event{Kind: ViewLearnt, Now: 1, Learnt: next}, Event{Kind: SuffixDropDue})
 	if lastEffect(t, effects, Drop).Aside {
 		t.Error("it is set aside, so the status would point to a copy without users")
 	}

@@ -16,10 +16,10 @@ func patch(text string) shard.Change {
 	return shard.Change{Op: shard.Update, Fields: shard.HasAttributes, Attributes: text}
 }
 
-// asked returns a write to the user "a" at the wall time 100, in a cluster with attributes.
+// asked returns a write to the user "a" at the wall time 100.
 func asked(request byte, c shard.Change, stored shard.Record) Event {
 	c.Request, c.ID = shard.RequestID{request}, "a"
-	return Event{Kind: WriteAsked, Change: c, Deadline: 1000, Wall: 100, Features: Features{Attributes: true},
+	return Event{Kind: WriteAsked, Change: c, Deadline: 1000, Wall: 100,
 		Lookup: Lookup{Exists: stored.ID != "", Current: stored}}
 }
 
@@ -151,24 +151,19 @@ func TestTimesAreRecordedAndNeverInvented(t *testing.T) {
 	for name, c := range map[string]struct {
 		change           shard.Change
 		stored           shard.Record
-		active           bool
 		created, updated int64
 	}{
-		"create":                        {shard.Change{Op: shard.Create}, none, true, 100, 100},
-		"create that claims a time":     {shard.Change{Op: shard.Create, Fields: shard.HasCreated, Created: 5}, none, true, 100, 100},
-		"update":                        {rename, storedAda, true, 10, 100},
-		"delete":                        {shard.Change{Op: shard.Delete}, storedAda, true, 0, 0},
-		"update of an old user":         {rename, old, true, 0, 100},
-		"replace of an old user":        {shard.Change{Op: shard.Replace}, old, true, 0, 100},
-		"replace with a time":           {restore, storedAda, true, 5, 100},
-		"new user with a time":          {restore, none, true, 5, 100},
-		"new user with an unknown time": {shard.Change{Op: shard.Replace, Fields: shard.HasCreated}, none, true, 0, 100},
-		"create before the activation":  {shard.Change{Op: shard.Create}, none, false, 0, 0},
-		"update before the activation":  {rename, old, false, 0, 0},
-		"update at a leader that lags":  {rename, storedAda, false, 10, 100},
+		"create":                        {shard.Change{Op: shard.Create}, none, 100, 100},
+		"create that claims a time":     {shard.Change{Op: shard.Create, Fields: shard.HasCreated, Created: 5}, none, 100, 100},
+		"update":                        {rename, storedAda, 10, 100},
+		"delete":                        {shard.Change{Op: shard.Delete}, storedAda, 0, 0},
+		"update of an old user":         {rename, old, 0, 100},
+		"replace of an old user":        {shard.Change{Op: shard.Replace}, old, 0, 100},
+		"replace with a time":           {restore, storedAda, 5, 100},
+		"new user with a time":          {restore, none, 5, 100},
+		"new user with an unknown time": {shard.Change{Op: shard.Replace, Fields: shard.HasCreated}, none, 0, 100},
 	} {
 		e := asked(1, c.change, c.stored)
-		e.Features.Attributes = c.active
 		if _, got := commit(e); got[0].Record.LSN != 8 || got[0].Record.Created != c.created || got[0].Record.Updated != c.updated {
 			t.Errorf("%s: got %+v, want the times %d and %d", name, got[0], c.created, c.updated)
 		}
@@ -195,46 +190,26 @@ func TestTheSizeIsCheckedAfterTheMerge(t *testing.T) {
 }
 
 // Unsupported is final for the client, so a replica that may merely lag behind the cluster does not say it (rule R66).
-func TestAttributesAreRefusedUntilTheyAreActive(t *testing.T) {
+func TestAWriteIsRefusedUntilItsProtocolIsActive(t *testing.T) {
 	backup, _ := drive(replicaAt(1, inSync, 1000), Event{Kind: StreamUp, Stream: 1})
 
-	for _, change := range []shard.Change{patch(`{"a":1}`), patch("null"), {Op: shard.Replace}} {
-		e := asked(1, change, shard.Record{})
-		if _, effects := drive(backup, e); count(effects, Relay) != 1 {
-			t.Errorf("%+v after the activation: got %+v, want it relayed", change, effects)
-		}
-
-		e.Features.Attributes = false
-		for name, c := range map[string]struct {
-			replica State
-			want    shard.Refusal
-		}{
-			"leader":         {replicaAt(0, inSync, 1000), shard.Unsupported},
-			"backup":         {backup, shard.Unsupported},
-			"without a view": {New(Config{}, 0), shard.Unavailable},
-		} {
-			_, effects := drive(c.replica, e)
-			if count(effects, Answer) != 1 || count(effects, Relay) != 0 || effects[0].Reply.Refusal != c.want {
-				t.Errorf("%s, %+v: got %+v, want only the refusal %d", name, change, effects, c.want)
-			}
-		}
-
-		e.Cluster = &Cluster{Activating: true}
-		if _, effects := drive(backup, e); count(effects, Relay) != 0 || effects[0].Reply.Refusal != shard.Busy {
-			t.Errorf("%+v in a new cluster: got %+v, want a refusal that is retried", change, effects)
+	e := asked(1, shard.Change{Op: shard.EraseUser}, shard.Record{})
+	for name, c := range map[string]struct {
+		replica State
+		want    shard.Refusal
+	}{
+		"leader":         {replicaAt(0, inSync, 1000), shard.Unsupported},
+		"backup":         {backup, shard.Unsupported},
+		"without a view": {New(Config{}, 0), shard.Unavailable},
+	} {
+		_, effects := drive(c.replica, e)
+		if count(effects, Answer) != 1 || count(effects, Relay) != 0 || effects[0].Reply.Refusal != c.want {
+			t.Errorf("%s: got %+v, want only the refusal %d", name, effects, c.want)
 		}
 	}
-}
 
-// An old client cannot be sent a user with attributes, so it must not update one (rule R66).
-func TestAnOldClientUpdatesOnlyUsersWithoutAttributes(t *testing.T) {
-	rename := shard.Change{Op: shard.Update, Fields: shard.HasName | shard.OldClient, Name: "Eve"}
-	plain := shard.Record{ID: "a", Epoch: 1, LSN: 1, Created: 10, Updated: 20}
-
-	r, got := commit(asked(1, rename, plain), asked(2, patch(`{"a":1}`), plain), asked(3, rename, plain),
-		asked(4, shard.Change{Op: shard.Delete, Fields: shard.OldClient}, plain))
-	if got[0].Result != shard.Updated || got[2].Refusal != shard.Unsupported || got[3].Result != shard.Deleted ||
-		r.Log.Applied != 10 {
-		t.Errorf("got %+v and LSN %d, want only the third write refused, and not in the log", got, r.Log.Applied)
+	e.Features = FeaturesOf(shard.NewestVersion)
+	if _, effects := drive(backup, e); count(effects, Relay) != 1 {
+		t.Errorf("after the activation: got %+v, want it relayed", effects)
 	}
 }

@@ -37,7 +37,7 @@ func TestABrokenOffSnapshotIsDropped(t *testing.T) {
 		"stream before the view": {request, view},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, _ := drive(replicaAt(1, alone, 0),
+			r, _ := drive(emptyBackup(),
 				Event{Kind: PositionAsked, Epoch: 2, Caller: "stream"},
 				Event{Kind: SnapshotBegun, Epoch: 2, Caller: "stream", Snapshot: &SnapshotPart{}},
 				Event{Kind: DiskWiped})

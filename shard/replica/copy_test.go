@@ -3,20 +3,20 @@ package replica
 import (
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
 func TestASuffixIsSetAsideUnlessItsShardIsInSync(t *testing.T) {
 	learn := func(v shard.View) Event {
-		return Event{Kind: ViewLearnt, Now: 1, Features: Features{SettingAside: true}, Learnt: &NewView{View: v}}
+		return Event{Kind: ViewLearnt, Now: 1, Learnt: &NewView{View: v}}
 	}
 
 	for _, inSync := range []bool{false, true} {
 		_, effects := drive(New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, End: 9}}, 0), Event{Kind: StreamUp, Stream: 1},
 			learn(shard.View{Epoch: 2, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}),
 			learn(shard.View{Epoch: 3, Backup: 1, InSync: inSync}), Event{Kind: SuffixDropDue})
-		if count(effects, Drop) != 1 || effects[len(effects)-1].Aside == inSync {
+		last := effects[len(effects)-1] // in sync, the leader's response decides
+		if inSync && last.Kind != SendServingQuery || !inSync && (last.Kind != Drop || !last.Aside) {
 			t.Errorf("in sync %t: got effects %+v", inSync, effects)
 		}
 	}
@@ -32,7 +32,7 @@ func TestCorruptCopyGoesOnlyOnARecentRequest(t *testing.T) {
 		r.PositionRequests = PositionRequests{Newest: PositionRequest{Epoch: 2}, ArrivedAt: 1}
 		r.Stream.Number = 1
 
-		out := dropCorruptCopy(&r, &Event{Now: 1 + age, Features: FeaturesOf(capability.ProvenCopies)}, nil)
+		out := dropCorruptCopy(&r, &Event{Now: 1 + age}, nil)
 		if dropped := len(out) > 0 && out[0].Kind == Drop; dropped != goes {
 			t.Errorf("%d ns after the request: got dropped = %t, want %t", age, dropped, goes)
 		}

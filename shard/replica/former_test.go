@@ -11,11 +11,10 @@ import (
 // formerReplica returns node 2, whose copy ends at LSN 9 of epoch 1, just after it has asked the leader about it.
 func formerReplica(t *testing.T) (State, Effect) {
 	t.Helper()
-	features := FeaturesOf(shard.NewestVersion)
 	view := &NewView{View: shard.View{Epoch: 3, Backup: 1, InSync: true}, Tenure: shard.Tenure{Unbroken: 1}}
 	r, effects := drive(New(Config{Self: 2, LSN: 9, History: []shard.Position{{Epoch: 1, LSN: 1}}}, 0),
 		Event{Kind: StreamUp, Stream: 1}, Event{Kind: StreamUp, Node: 1, Stream: 2},
-		Event{Kind: ViewLearnt, Now: 1, Features: features, Learnt: view})
+		Event{Kind: ViewLearnt, Now: 1, Learnt: view})
 
 	at := slices.IndexFunc(effects, func(fx Effect) bool { return fx.Kind == SendServingQuery })
 	if at < 0 || count(effects, Drop) > 0 {
@@ -40,12 +39,9 @@ func TestFormerCopyIsErasedOnlyOnACurrentAnswerThatContainsIt(t *testing.T) {
 			change: func(e *Event) { e.Snapshot.History[1].LSN = 9 }},
 		{name: "the leader was salvaged", want: shard.SetAside, kind: Proof,
 			change: func(e *Event) { e.Snapshot.History = e.Snapshot.History[1:] }},
-		{name: "the leader has an earlier release", want: shard.SetAside, kind: Leftover,
-			change: func(e *Event) { e.Kind, e.Snapshot, e.Until = PeerStored, nil, 0 }},
 	} {
 		r, question := formerReplica(t)
 		answer := Event{Kind: ServingConfirmed, Now: 2, Epoch: 3, LSN: 12, Until: question.At,
-			Features: FeaturesOf(shard.NewestVersion),
 			Snapshot: &SnapshotPart{History: []shard.Position{{Epoch: 1, LSN: 1}, {Epoch: 2, LSN: 10}}}}
 		c.change(&answer)
 
@@ -86,26 +82,25 @@ func TestWitnessSetsItsFormerCopyAsideForASnapshot(t *testing.T) {
 	r.View = shard.View{Epoch: 4, Backup: 2, Witness: shard.Witness{Node: 2, Named: 4}}
 	r.Standing = Learning
 
-	out := beginSnapshot(&r, &Event{Features: FeaturesOf(shard.NewestVersion), Snapshot: &SnapshotPart{}}, nil)
+	out := beginSnapshot(&r, &Event{Snapshot: &SnapshotPart{}}, nil)
 	if len(out) != 1 || out[0].Kind != Wipe || !out[0].Aside {
 		t.Errorf("got the effects %+v, want a wipe that sets the files aside", out)
 	}
 }
 
 func TestSuffixWithoutAnAnswerIsSetAside(t *testing.T) {
-	features := FeaturesOf(shard.NewestVersion)
 	learn := func(v shard.View) Event {
-		return Event{Kind: ViewLearnt, Now: 1, Features: features, Learnt: &NewView{View: v}}
+		return Event{Kind: ViewLearnt, Now: 1, Learnt: &NewView{View: v}}
 	}
 
 	r, effects := drive(New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, End: 9}}, 0), Event{Kind: StreamUp, Stream: 1},
 		learn(shard.View{Epoch: 2, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}),
-		learn(shard.View{Epoch: 3, Backup: 1, InSync: true}), Event{Kind: SuffixDropDue, Now: 2, Features: features})
+		learn(shard.View{Epoch: 3, Backup: 1, InSync: true}), Event{Kind: SuffixDropDue, Now: 2})
 	if count(effects, Drop) != 0 || count(effects, SendServingQuery) != 1 {
 		t.Fatalf("got the effects %+v, want a question and no drop", effects)
 	}
 
-	_, effects = drive(r, Event{Kind: SuffixDropDue, Now: 2 + answerLife(&r), Features: features})
+	_, effects = drive(r, Event{Kind: SuffixDropDue, Now: 2 + answerLife(&r)})
 	if count(effects, Drop) != 1 || !effects[len(effects)-1].Aside {
 		t.Errorf("got the effects %+v, want a drop that sets the files aside", effects)
 	}

@@ -12,23 +12,20 @@ func TestSnapshotMustMatchItsDigest(t *testing.T) {
 	renamed := []shard.Record{{ID: "a", Name: "Ad", Email: "a", Epoch: 1, LSN: 1}, users[1]}
 
 	for name, c := range map[string]struct {
-		came          []shard.Record
-		summed, whole bool
+		came  []shard.Record
+		whole bool
 	}{
-		"complete":              {users, true, true},
-		"short":                 {users[:1], true, false},
-		"altered":               {renamed, true, false},
-		"from protocol 3":       {users, false, true},
-		"without any user left": {nil, true, false},
+		"complete":              {users, true},
+		"short":                 {users[:1], false},
+		"altered":               {renamed, false},
+		"without any user left": {nil, false},
 	} {
 		events := []Event{{Kind: PositionAsked}, {Kind: SnapshotBegun, LSN: 2,
 			Snapshot: &SnapshotPart{}}, {Kind: SnapshotCame,
 			Snapshot: &SnapshotPart{Records: c.came}}}
-		if c.summed {
-			events = append(events, Event{Kind: SnapshotSummed, Digest: shard.DigestOf(users)})
-		}
+		events = append(events, Event{Kind: SnapshotSummed, Digest: shard.DigestOf(users)})
 		events = append(events, Event{Kind: SnapshotEnded, LSN: 2,
-			Snapshot: &SnapshotPart{Summed: c.summed, History: []shard.Position{{Epoch: 1, LSN: 1}}}})
+			Snapshot: &SnapshotPart{History: []shard.Position{{Epoch: 1, LSN: 1}}}})
 		for i := range events {
 			events[i].Caller, events[i].Epoch = "leader", 1
 		}
@@ -62,47 +59,17 @@ func TestDisputeBlocksSnapshotUnlessBackupIsEmpty(t *testing.T) {
 }
 
 func TestDisputedBackupPostponesSnapshotUnlessEmpty(t *testing.T) {
-	for name, c := range map[string]struct{ empty, staged bool }{
-		"staged":   {false, true},
-		"in place": {false, false},
-		"empty":    {true, true},
-	} {
+	for name, c := range map[string]struct{ empty bool }{"with data": {false}, "empty": {true}} {
 		r, first := askedBackup(), begin
-		r.Scrub.Dispute, first.Features.StagedSnapshots = "they differ", c.staged
+		r.Scrub.Dispute = "they differ"
 		if c.empty {
 			r.Log = Log{}
 		}
 
-		_, out := drive(r, first, someUsers, end)
+		_, out := drive(r, first, someUsers, summed, end, read)
 		postponed := len(out) == 1 && out[0].Reply.Refusal == shard.Busy && out[0].Reply.Reason == Disputed
 		if postponed == c.empty || (count(out, PersistHistory) == 1) != c.empty {
 			t.Errorf("%s: got effects %+v, want the snapshot stored if the backup is empty, else only a refusal", name, out)
-		}
-	}
-}
-
-func TestCorruptReplicaIsKeptUntilPeerIsVerified(t *testing.T) {
-	current, old := Event{Kind: StreamUp, Stream: 1}, Event{Kind: StreamUp, Stream: 1, OldPeer: true}
-
-	for name, c := range map[string]struct {
-		stream            Event
-		reason            string
-		compared          int64
-		dropped, disputed bool
-	}{
-		"a current peer":          {current, "block 5", 0, true, false},
-		"an unknown peer":         {Event{Kind: StreamDown}, "block 5", 0, false, false},
-		"an old peer":             {old, "block 5", 0, false, true},
-		"compared, then old":      {old, "block 5", 1, true, false},
-		"old, and then discarded": {old, shard.Discarded, 0, true, false},
-	} {
-		r := replicaAt(1, inSync, 1000)
-		r.Scrub.Compared = c.compared
-
-		r, out := drive(r, c.stream, Event{Kind: DataDamaged, Reason: c.reason}, Event{Kind: ViewLearnt,
-			Learnt: &NewView{View: alone}})
-		if (count(out, Drop) > 0) != c.dropped || (r.Scrub.Dispute != "") != c.disputed {
-			t.Errorf("%s: unexpected result: %d drops, dispute %q", name, count(out, Drop), r.Scrub.Dispute)
 		}
 	}
 }

@@ -4,13 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
-// fromStream returns an event that the leader of the view alone sends in a cluster with staged snapshots.
+// fromStream returns an event that the leader of the view alone sends.
 func fromStream(e Event) Event {
-	e.Caller, e.Epoch, e.Features.StagedSnapshots = "stream", alone.Epoch, true
+	e.Caller, e.Epoch = "stream", alone.Epoch
 	return e
 }
 
@@ -18,7 +17,9 @@ var (
 	begin     = fromStream(Event{Kind: SnapshotBegun, Snapshot: &SnapshotPart{Bytes: 100, Room: 1000}})
 	someUsers = fromStream(Event{Kind: SnapshotCame,
 		Snapshot: &SnapshotPart{Records: []shard.Record{{ID: "a"}}, Room: 900}})
-	end = fromStream(Event{Kind: SnapshotEnded, LSN: 5,
+	summed = fromStream(Event{Kind: SnapshotSummed, Digest: shard.DigestOf(someUsers.Snapshot.Records)})
+	read   = Event{Kind: SnapshotRead, Serial: 1, Digest: summed.Digest}
+	end    = fromStream(Event{Kind: SnapshotEnded, LSN: 5,
 		Snapshot: &SnapshotPart{History: []shard.Position{{Epoch: 2, LSN: 1}}}})
 )
 
@@ -34,7 +35,7 @@ func TestTheOldCopyStaysUntilTheSnapshotIsComplete(t *testing.T) {
 		t.Fatalf("got effects %+v and LSN %d, want a staged chunk beside the log up to LSN 7", effects, r.Log.Applied)
 	}
 
-	r, effects = drive(r, end, Event{Kind: DiskStored})
+	r, effects = drive(r, summed, end, Event{Kind: DiskStored}, read)
 	if count(effects, Swap) != 1 || count(effects, SendStored)+count(effects, SendStoredPiece) != 0 {
 		t.Fatalf("got effects %+v, want a swap and no ack before it is done", effects)
 	}
@@ -47,7 +48,7 @@ func TestTheOldCopyStaysUntilTheSnapshotIsComplete(t *testing.T) {
 
 func TestAStagedSnapshotEndsWithoutHarm(t *testing.T) {
 	corrupted := end
-	corrupted.Snapshot = &SnapshotPart{History: end.Snapshot.History, Summed: true}
+	corrupted.Snapshot = &SnapshotPart{History: end.Snapshot.History}
 
 	for name, e := range map[string]Event{
 		"the disk runs out of room": fromStream(Event{Kind: SnapshotCame, Snapshot: &SnapshotPart{Room: -1}}),
@@ -158,9 +159,6 @@ func TestAPromotedBackupKeepsNothingOfItsRole(t *testing.T) {
 }
 
 func TestASnapshotIsReadBackBeforeItCounts(t *testing.T) {
-	last := end
-	last.Features.ReadBacks = true
-	read := Event{Kind: SnapshotRead, Serial: 1, Digest: shard.DigestOf(someUsers.Snapshot.Records)}
 	advances := Event{Kind: SnapshotRead, Serial: 1, Partial: true, Now: StallFor}
 
 	for name, c := range map[string]struct {
@@ -172,9 +170,9 @@ func TestASnapshotIsReadBackBeforeItCounts(t *testing.T) {
 		"it takes long":       {[]Event{advances, {Kind: Ticked, Now: StallFor + 1}, read}, 1, 0},
 		"it is unreadable":    {[]Event{{Kind: SnapshotRead, Serial: 1, Digest: read.Digest, Reason: "a block"}}, 0, 1},
 		"a user is missing":   {[]Event{{Kind: SnapshotRead, Serial: 1}}, 0, 1},
-		"another has arrived": {[]Event{begin, someUsers, last, read}, 0, 1},
+		"another has arrived": {[]Event{begin, someUsers, summed, end, read}, 0, 1},
 	} {
-		r, effects := drive(askedBackup(), append([]Event{begin, someUsers, last}, c.events...)...)
+		r, effects := drive(askedBackup(), append([]Event{begin, someUsers, summed, end}, c.events...)...)
 		if count(effects, Swap) != c.swaps || count(effects, Unstage) != c.unstage || count(effects, SendStored) > 0 {
 			t.Errorf("%s: got effects %+v, want %d swaps and %d deletions", name, effects, c.swaps, c.unstage)
 		}
@@ -185,7 +183,7 @@ func TestASnapshotIsReadBackBeforeItCounts(t *testing.T) {
 
 	empty := askedBackup()
 	empty.Log = Log{}
-	_, effects := drive(empty, begin, Event{Kind: DiskWiped}, someUsers, last, Event{Kind: SnapshotRead, Serial: 1},
+	_, effects := drive(empty, begin, Event{Kind: DiskWiped}, someUsers, summed, end, Event{Kind: SnapshotRead, Serial: 1},
 		Event{Kind: DiskWiped})
 	if count(effects, Drop) != 1 || count(effects, PersistHistory)+count(effects, SendStored) > 0 {
 		t.Errorf("in place: got effects %+v, want the files dropped and no ack", effects)
@@ -242,7 +240,7 @@ func TestALearnerWithoutRoomIsRetriedInItsEpoch(t *testing.T) {
 	for now := int64(second); now < StallFor; now += StallFor / 5 {
 		var effects []Effect
 		r, effects = drive(r, Event{Kind: PeerStreamError, Now: now, Node: 2, Stream: 2, Epoch: 2, Refusal: shard.Busy,
-			Reason: "no room", Features: FeaturesOf(capability.LearnerRetries)}, Event{Kind: Ticked, Now: now + StallFor/10})
+			Reason: "no room"}, Event{Kind: Ticked, Now: now + StallFor/10})
 		if count(effects, SendSnapshot) != 1 || notices(effects, shard.LearnerFailed) > 0 {
 			t.Fatalf("after %d s: got the effects %+v, want only another snapshot", now/second, effects)
 		}

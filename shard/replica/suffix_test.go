@@ -169,7 +169,7 @@ func TestUnusedSuffixIsDroppedLater(t *testing.T) {
 	if count(effects, Drop) != 0 || !HasUnusedSuffix(&r) {
 		t.Fatalf("after the readmission: got effects %+v, want the suffix kept", effects)
 	}
-	if r, effects = drive(r, due, due); count(effects, Drop) != 1 || HasUnusedSuffix(&r) {
+	if r, effects = drive(r, Event{Kind: SuffixDropDue, Now: 2}, Event{Kind: SuffixDropDue, Now: StallFor}, due); count(effects, Drop) != 1 || HasUnusedSuffix(&r) {
 		t.Errorf("when it is due: got effects %+v, want one Drop", effects)
 	}
 

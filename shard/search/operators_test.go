@@ -14,8 +14,6 @@ func TestOperatorsAreComplete(t *testing.T) {
 			t.Errorf("%q has the number %d, which is taken or has the bit Caseless", o.Name, o.Op)
 		case o.Family == 0:
 			t.Errorf("operator %d %q lacks Family", o.Op, o.Name)
-		case o.Since == 0:
-			t.Errorf("operator %d %q lacks Since", o.Op, o.Name)
 		case o.test == nil && o.Op != Contains:
 			t.Errorf("operator %d %q lacks test", o.Op, o.Name)
 		case o.Family == Function && (o.Name == "" || !o.folds):

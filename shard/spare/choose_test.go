@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -26,7 +25,6 @@ func TestChoose(t *testing.T) {
 	ledAlone := func(c *Survey) { lose(c, 1); c.Views[0] = shard.View{Leader: 1} }
 	revived := func(c *Survey, generation uint8) {
 		ledAlone(c)
-		c.Version = capability.RevivedStores
 		c.Stores[0].Running, c.Stores[0].Member = true, shard.MemberOf(id(1, 9), generation)
 	}
 
@@ -64,9 +62,8 @@ func TestChoose(t *testing.T) {
 			change: func(c *Survey) { c.Views[1] = shard.View{Leader: 1, Backup: 2} }},
 		{name: "the node has another shard's best copy", want: "shard 1 needs",
 			change: func(c *Survey) { c.Views[1] = shard.View{Backup: 1}; c.Copies[1][1] = at(20) }},
-		{name: "the node's lost store led alone, before protocol 10", want: "shard 0 depends", change: ledAlone},
 		{name: "the node's lost store led alone", want: "revive 1 [] false. true 255",
-			change: func(c *Survey) { ledAlone(c); c.Version = capability.RevivedStores }},
+			change: ledAlone},
 		{name: "it came to lead alone after the store was revived", want: "revive 1 [] false. true 255",
 			change: func(c *Survey) { revived(c, 1) }},
 		{name: "the store is about to displace it", want: "wait -1",

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -98,13 +97,10 @@ func TestFoundersAgreeOnTheInitialState(t *testing.T) {
 		name    string
 		most    uint64 // of the third founder
 		version uint64
-		tagged  bool
 	}{
-		{name: "a founder without tagged ETags", most: capability.TaggedIncarnations - 1, version: InitialVersion},
-		{name: "the first with tagged ETags", most: capability.TaggedIncarnations, version: InitialVersion, tagged: true},
-		{name: "the last that always starts low", most: capability.FoundingAtAnyVersion - 1, version: InitialVersion, tagged: true},
-		{name: "equal founders", most: shard.NewestVersion, version: shard.NewestVersion, tagged: true},
-		{name: "a later founder", most: shard.NewestVersion + 1, version: shard.NewestVersion, tagged: true},
+		{name: "a founder of the last release", most: shard.OldestVersion, version: shard.OldestVersion},
+		{name: "equal founders", most: shard.NewestVersion, version: shard.NewestVersion},
+		{name: "a later founder", most: shard.NewestVersion + 1, version: shard.NewestVersion},
 	} {
 		t.Run(k.name, func(t *testing.T) {
 			greetings := []shard.Greeting{{}, {Member: b, Most: shard.NewestVersion}, {Member: c, Most: k.most}}
@@ -119,23 +115,14 @@ func TestFoundersAgreeOnTheInitialState(t *testing.T) {
 			if state.Version != k.version {
 				t.Errorf("got version %d, want %d", state.Version, k.version)
 			}
-			if got := shard.IsTagged(state.Incarnation); got != k.tagged {
-				t.Errorf("got tagged ETags %v, want %v", got, k.tagged)
+			if !shard.IsTagged(state.Incarnation) {
+				t.Error("got ETags without a suffix")
 			}
 
 			founder := shard.Greeting{Member: a, Founders: first.Members, Incarnation: state.Incarnation}
 			follower := DecideBootstrap(l, b, []shard.Greeting{founder, {}, {}})
 			if !sameEntries(entries, FoundingEntries(l, follower)) {
 				t.Error("a follower's initial state differs from node 0's")
-			}
-
-			// Releases before capability.FoundingAtAnyVersion derive this one.
-			released := shard.Incarnation(first.Members, state.Views)
-			if k.tagged {
-				released = shard.TaggedIncarnation(first.Members, state.Views)
-			}
-			if got, want := state.Incarnation == released, k.version == InitialVersion; got != want {
-				t.Errorf("got the incarnation of an earlier release %v, want %v", got, want)
 			}
 		})
 	}
@@ -153,5 +140,19 @@ func TestFoundersAreOriginalMembers(t *testing.T) {
 	}
 	if got := Founders(State{}); len(got) > 0 {
 		t.Errorf("empty state: got founders %x, want none", got)
+	}
+}
+
+// A migrated cluster may have a founder that never stored its first state.
+func TestALateFounderAdoptsTheStateOfAnOldCluster(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 6}
+	members := []uint64{shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{3})}
+
+	for _, old := range []Bootstrap{{Members: members}, {Members: members, Tagged: true}} {
+		founder := shard.Greeting{Member: members[0], Founders: members, Incarnation: initialState(l, old).Incarnation}
+		adopted := DecideBootstrap(l, members[1], []shard.Greeting{founder, {}, {}})
+		if !sameEntries(FoundingEntries(l, old), FoundingEntries(l, adopted)) {
+			t.Errorf("%+v: got the initial state of %+v", old, adopted)
+		}
 	}
 }

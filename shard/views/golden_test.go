@@ -18,7 +18,7 @@ import (
 var update = flag.Bool("update", false, "write the golden bytes instead of comparing with them")
 
 // goldenKinds is how many kinds of entry goldenBytes covers.
-const goldenKinds = 16
+const goldenKinds = 17
 
 func goldenMembers() []uint64 {
 	return []uint64{
@@ -52,7 +52,7 @@ func goldenBytes() map[string][]byte {
 
 	healing := resizedState()
 	healing.Topology.Operation.Healing = true
-	healing.Version = capability.Checkpoints
+	healing.Version = capability.Tenures
 	healing.Checkpoints = []Checkpoint{{Member: members[1], Number: 9}}
 	healing.Tenures = nextTenures(&healing, healing.Views)
 
@@ -77,6 +77,7 @@ func goldenBytes() map[string][]byte {
 		"entry-field-index":     IndexEntry(7, "attributes.org", true),
 		"entry-auth":            AuthEntry(shard.Auth{Revision: 7}, true),
 		"entry-whereabouts":     WhereaboutsEntry(guarded.Whereabouts[0]),
+		"entry-migration":       EncodeEntry(EntryMigration, 12),
 		"state-auth":            encode(guarded),
 		"entry-raft":            raftEntry,
 		"hard-checkpoint":       marshal(hard),

@@ -3,10 +3,8 @@ package views
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/index"
 )
@@ -109,33 +107,28 @@ func TestTheLayoutIsFoundInAStateWithFieldIndexes(t *testing.T) {
 
 func TestFirstFieldIndexesAreEnabledOnce(t *testing.T) {
 	n := newServiceNet(t, 3, 26)
-	restart := func(version uint64) {
-		n.most = slices.Repeat([]uint64{version}, 3)
+	restart := func() {
 		for i, at := range n.nodes {
 			n.restart(i)
 			at.service.FirstIndexes = []string{"email", "group", "attributes.org", "name"}
-			at.service.Timing.RaiseAfter = msec
 		}
 	}
 	check := func(when string, want index.Fields) {
 		t.Helper()
 		n.run(5*sec, nil)
 		n.same()
-		if got := EnabledIndexes(&n.nodes[1].state); got != index.Enable(bothIndexes, want) {
+		if got := EnabledIndexes(&n.nodes[1].state); got.Set != index.Enable(bothIndexes, want).Set || got.Fields != want {
 			t.Fatalf("%s: got %v, want email, group and %q", when, got, want)
 		}
 	}
 
-	restart(capability.FieldIndexes - 1)
-	check("before their protocol", inSlots())
-
-	restart(capability.FieldIndexes)
+	restart()
 	check("a new cluster", inSlots("attributes.org", "name"))
 
 	n.commit(IndexEntry(4, "attributes.org", false))
 	check("after a drop", inSlots("", "name"))
 
-	restart(capability.FieldIndexes)
+	restart()
 	check("after a restart", inSlots("", "name"))
 }
 
@@ -190,7 +183,6 @@ func TestMalformedIndexEntriesAreRejected(t *testing.T) {
 
 func TestFirstIndexesAreEnabledOnce(t *testing.T) {
 	n := newServiceNet(t, 3, 26)
-	n.most = slices.Repeat([]uint64{capability.Indexes}, 3)
 	for i, at := range n.nodes {
 		n.restart(i)
 		at.service.FirstIndexes = shard.IndexNames[:]

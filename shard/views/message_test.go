@@ -8,7 +8,9 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+
 	"google.golang.org/protobuf/proto"
+	"tandem/shard"
 )
 
 // A proposal that some member could not read is dropped, both by the proposer and by the leader.
@@ -20,7 +22,7 @@ func TestUnreadableProposalsAreDropped(t *testing.T) {
 	lead := n.mustLead()
 	follower := n.nodes[(lead+1)%3].member
 	c := n.nodes[lead].service
-	c.Mine.Rules = map[uint64]EntryRule{EntryViews: EntryRules[EntryViews], laterKind: {Since: InitialVersion + 1}}
+	c.Mine.Rules = map[uint64]EntryRule{EntryViews: EntryRules[EntryViews], laterKind: {Since: shard.NewestVersion}}
 
 	wantDropped := func(what string, e Event) {
 		var out []Effect

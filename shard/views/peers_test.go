@@ -3,10 +3,10 @@ package views
 import (
 	"testing"
 
+	"tandem/shard"
+
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
-
-	"tandem/internal/capability"
 )
 
 // newNetOfVersion returns a cluster that has activated a protocol version, and its Raft leader.
@@ -29,7 +29,7 @@ func newNetOfVersion(t *testing.T, nodes int, seed, version uint64) (*serviceNet
 // A follower hears its leader and has a connection to it, but what it sends never arrives.
 func TestUnheardFollowerCatchesUp(t *testing.T) {
 	for seed := range uint64(12) {
-		n, lead := newNetOfVersion(t, threeOrFive(seed), seed, capability.Resizes)
+		n, lead := newNetOfVersion(t, threeOrFive(seed), seed, shard.NewestVersion)
 		follower := (lead + 1) % len(n.nodes)
 		n.cut = func(from, to int) bool { return from == follower && to == lead }
 		if seed%4 < 2 {
@@ -52,7 +52,7 @@ func TestUnheardFollowerCatchesUp(t *testing.T) {
 
 // Another leader would not help a node whose disk is unhealthy.
 func TestSuspendedFollowerCausesNoElection(t *testing.T) {
-	n, lead := newNetOfVersion(t, 3, 1, capability.Resizes)
+	n, lead := newNetOfVersion(t, 3, 1, shard.NewestVersion)
 	follower := (lead + 1) % 3
 	term := n.nodes[lead].service.Term
 
@@ -135,7 +135,7 @@ func TestDropsAreCountedByReason(t *testing.T) {
 		return marshal(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &from, To: &to, Term: &service.Term})
 	}
 	proposal := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(other),
-		Entries: []*raftpb.Entry{{Data: EncodeEntry(EntryTopology)}}}
+		Entries: []*raftpb.Entry{{Data: EncodeEntry(EntryAuth)}}}
 	proposal.To = proto.Uint64(service.Self)
 
 	for drop, data := range map[Drop][]byte{
@@ -156,7 +156,7 @@ func TestDropsAreCountedByReason(t *testing.T) {
 
 // A member without a vote cannot campaign, so its leader must act. An unhealthy disk must not keep it changing.
 func TestLeaderYieldsToALearnerWithoutProgress(t *testing.T) {
-	n, lead := newNetOfVersion(t, 3, 2, capability.StagedSnapshots)
+	n, lead := newNetOfVersion(t, 3, 2, shard.NewestVersion)
 	leaver := (lead + 1) % 3
 	n.beginReplace(leaver)
 	n.wantNonVoters(leaver)

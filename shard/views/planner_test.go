@@ -18,7 +18,7 @@ func TestNextStep(t *testing.T) {
 	}
 	movedBeforeRepair := func(s *State) {
 		moved(s)
-		s.Version, s.Views[0].InSync = shard.NewestVersion, false
+		s.Views[0].InSync = false
 	}
 	handedOver := func(inSync bool) func(*State) {
 		return func(s *State) {
@@ -29,11 +29,11 @@ func TestNextStep(t *testing.T) {
 	witnessed := func(backup shard.SlotStatus) func(*State) {
 		return func(s *State) {
 			noLearner(s)
-			s.Version, s.Topology.Slots[0].Status = shard.NewestVersion, backup
+			s.Topology.Slots[0].Status = backup
 			s.Views[0] = shard.View{Epoch: 5, Leader: 1, Backup: 0, Witness: shard.Witness{Node: 2, Named: 5}}
 		}
 	}
-	cancelled := func(s *State) { s.Topology, _ = shard.Cancel(s.Topology, s.Views, s.Members, []bool{true}) }
+	cancelled := func(s *State) { s.Topology, _ = shard.Undo(s.Topology, s.Views, s.Members) }
 	finished := shard.Finish(resizedState().Topology)
 	finished.Learners[2] = shard.NoNode
 
@@ -56,7 +56,10 @@ func TestNextStep(t *testing.T) {
 			want: PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},
 		{name: "the receiver is silent", change: handedOver(true), presence: [5]Presence{3: Late},
 			want: PlannerStep{Waiting: "d does not respond"}},
-		{name: "a repair", change: handedOver(false), want: PlannerStep{Waiting: "shard 0 is being repaired on a"}},
+		{name: "a repair", change: func(s *State) {
+			handedOver(false)(s)
+			s.Topology.Slots[0].Status = shard.SlotActive
+		}, want: PlannerStep{Waiting: "shard 0 is being repaired on a"}},
 		{name: "the leaving backup is gone", change: handedOver(false), presence: [5]Presence{0: Gone},
 			want: PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},
 		{name: "a repair beside a witness", change: witnessed(shard.SlotActive),
@@ -89,6 +92,7 @@ func TestNextStep(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			state := resizedState()
+			state.Version = shard.NewestVersion
 			c.change(&state)
 
 			got := NextStep(&state, shard.Moves(&state.Topology, state.Views), c.presence[:])

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -146,7 +145,7 @@ func TestWitnessEntry(t *testing.T) {
 		{name: "the witness was removed", members: []uint64{1, 2, 0}, want: []shard.View{plain, unwitnessed}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			state := State{Version: capability.Witnesses, Members: c.members,
+			state := State{Members: c.members,
 				Views: []shard.View{{Epoch: 1, Leader: 0, Backup: 1}, {Epoch: 4, Leader: 1, Backup: 0, InSync: true}}}
 
 			if got := after(t, state, packNumbers(proposalEntry(proposals))).Views; !slices.Equal(got, c.want) {

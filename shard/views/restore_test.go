@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -17,7 +16,7 @@ func TestRecoveredState(t *testing.T) {
 	early := initialState(l, Bootstrap{Members: []uint64{a, b, c}})
 	late := early
 	late.Index = 50
-	late.Version = InitialVersion + 1
+	late.Version = shard.NewestVersion
 	late.Members = []uint64{a, successor, c}
 	late.Replaced = []uint64{b}
 
@@ -73,7 +72,7 @@ func TestRecoveredVotersAreTheirOwnMajority(t *testing.T) {
 	self := memberID(0, 1)
 	entries := RecoveredEntries(l, Recovery{Members: []uint64{self, 0, 0}, Winners: make([]shard.Winner, 3), Epoch: 100})
 
-	mine := Process{Member: self, Start: Start{Number: 1, Nonce: 1}, Most: InitialVersion, Rules: EntryRules}
+	mine := Process{Member: self, Start: Start{Number: 1, Nonce: 1}, Most: shard.NewestVersion, Rules: EntryRules}
 	c, err := Load(mine, l, DefaultTiming, entries, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +104,7 @@ func TestRecoveredLogBeginsAtTheStateWithConstraints(t *testing.T) {
 	const epoch = 1_800_000_000_000
 	entries := RecoveredEntries(l, Recovery{Known: []State{known}, Members: members, Winners: make([]shard.Winner, 3),
 		Epoch: epoch})
-	c, err := Load(Process{Member: members[0], Most: capability.Unique}, l, DefaultTiming, entries, 0)
+	c, err := Load(Process{Member: members[0], Most: shard.NewestVersion}, l, DefaultTiming, entries, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +136,7 @@ func TestRecoveryKeepsTheLatestIndexes(t *testing.T) {
 
 	entries := RecoveredEntries(l, Recovery{Known: []State{late, early}, Members: members,
 		Winners: []shard.Winner{{Node: 0}, {Node: 1}, {Node: 2}}, Epoch: 100})
-	c, err := Load(Process{Member: members[0], Most: InitialVersion}, l, DefaultTiming, entries, 0)
+	c, err := Load(Process{Member: members[0], Most: shard.NewestVersion}, l, DefaultTiming, entries, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -41,7 +40,7 @@ func someState() State {
 // leader before it can move, and slot 4 is empty.
 func resizedState() State {
 	return State{
-		Index: 40, Version: capability.Resizes, Incarnation: [16]byte{1, 2, 3},
+		Index: 40, Version: 4, Incarnation: [16]byte{1, 2, 3},
 		Views: []shard.View{
 			{Epoch: 4, Leader: 0, Backup: 1, InSync: true},
 			{Epoch: 1, Leader: 1, Backup: 2, InSync: true},

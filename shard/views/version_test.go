@@ -1,14 +1,15 @@
 package views
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3"
+
+	"tandem/shard"
 )
 
-// newNetOfBinaries returns three nodes that run InitialVersion, with binaries that support up to the given versions.
+// newNetOfBinaries returns three nodes that run shard.OldestVersion, with binaries that support up to the given versions.
 func newNetOfBinaries(t *testing.T, seed uint64, raiseAfter int64, most ...uint64) *serviceNet {
 	n := newServiceNet(t, 3, seed)
 	n.most = most
@@ -43,7 +44,7 @@ func TestVersionThatAllSupportIsApplied(t *testing.T) {
 // The cluster switches to the next version once all members have supported it for long enough. A binary that does not
 // support it then stops.
 func TestVersionsAreRaised(t *testing.T) {
-	const old, next = InitialVersion, InitialVersion + 1
+	const old, next = shard.OldestVersion, shard.OldestVersion + 1
 
 	n := newNetOfBinaries(t, 25, 1*sec, old, next, next)
 	n.run(5*sec, nil)
@@ -60,12 +61,12 @@ func TestVersionsAreRaised(t *testing.T) {
 	n.wantVersion("after the delay", 1, next)
 
 	n.install(2, old)
-	wantText(t, n.mustStop(2, 1*sec)[0], "older than the cluster: the cluster runs version 4, the binary supports 3 to 3")
+	wantText(t, n.mustStop(2, 1*sec)[0], "older than the cluster: the cluster runs version 12, the binary supports 11 to 11")
 }
 
 // An upgrade during the wait for an earlier version gets the whole wait, so that it too can be rolled back.
 func TestEachUpgradeCanBeRolledBack(t *testing.T) {
-	const middle, newest = InitialVersion + 1, InitialVersion + 2
+	const middle, newest = shard.OldestVersion + 1, shard.OldestVersion + 2
 
 	n := newNetOfBinaries(t, 25, 10*sec, newest, newest, newest)
 	n.run(2*sec, nil)
@@ -86,7 +87,7 @@ func TestEachUpgradeCanBeRolledBack(t *testing.T) {
 }
 
 func TestElectionDoesNotPostponeAnUpgrade(t *testing.T) {
-	const next = InitialVersion + 1
+	const next = shard.OldestVersion + 1
 
 	n := newNetOfBinaries(t, 26, 10*sec, next, next, next)
 	n.run(8*sec, nil)
@@ -96,77 +97,79 @@ func TestElectionDoesNotPostponeAnUpgrade(t *testing.T) {
 	n.wantVersion("after the delay", n.mustLead(), next)
 }
 
-// With RaiseNew a version is activated without the wait, unless some member has restarted or does not support it.
-func TestOnlyNewClustersRaiseAtOnce(t *testing.T) {
-	const newest = InitialVersion + 2
+// needsMigration reports what this build concludes from the store of node i.
+func (n *serviceNet) needsMigration(i int) bool {
+	mine := Process{Member: n.nodes[i].member, Least: shard.OldestVersion, Most: shard.NewestVersion, Rules: EntryRules}
+	c, err := Load(mine, n.l, DefaultTiming, savedEntries(n.nodes[i].disk), 0)
+	if err != nil {
+		n.t.Fatal(err)
+	}
 
-	for _, c := range []struct {
-		name      string
-		raiseNew  bool
-		restarted bool   // node 0
-		most      uint64 // of node 0
-		want      uint64
-	}{
-		{name: "a new cluster", raiseNew: true, most: newest, want: newest},
-		{name: "without RaiseNew", most: newest, want: InitialVersion},
-		{name: "a member has restarted", raiseNew: true, restarted: true, most: newest, want: InitialVersion},
-		{name: "a member is one version behind", raiseNew: true, most: newest - 1, want: newest - 1},
-		{name: "a member is two versions behind", raiseNew: true, most: newest - 2, want: newest - 2},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			n := newServiceNet(t, 3, 25)
-			n.most = []uint64{c.most, newest, newest}
-			for i, at := range n.nodes {
-				if i > 0 || !c.restarted { // forget the setup's start, so that the next one counts as the first
-					at.nonces = nil
-				}
-				n.restart(i)
-				at.service.Timing.RaiseNew = c.raiseNew
+	return NeedsMigration(c)
+}
+
+// The snapshot keeps the founders' version throughout, and the commit index is not saved after the last entry.
+func TestOnlyAClusterThatCannotRollNeedsMigration(t *testing.T) {
+	const old, last = shard.OldestVersion - 2, shard.OldestVersion
+
+	n := newNetFoundedAt(t, 3, 27, old)
+	n.most, n.raise = []uint64{old, old, old}, 5*sec
+	check := func(when string, wait int64, version uint64, want bool) {
+		t.Helper()
+		n.run(wait, nil)
+		for i := range n.nodes {
+			if n.wantVersion(when, i, version); n.needsMigration(i) != want {
+				t.Errorf("%s: node %d needs a migration = %t, want %t", when, i, !want, want)
 			}
-
-			n.run(5*sec, nil)
-			n.same()
-			n.wantVersion("long before the delay ends", 1, c.want)
-		})
+		}
 	}
+
+	check("on the old release", 2*sec, old, true)
+	n.install(0, last)
+	n.install(1, last)
+	check("with one old node", 2*sec, old, true)
+	n.install(2, last)
+	check("before the activation", 2*sec, old, false)
+	check("after the activation", 10*sec, last, false)
 }
 
-// One founder suffices, whether or not it leads. The later upgrade of a founder with an earlier release still waits.
-func TestARestartedFounderRaisesToItsFirstVersion(t *testing.T) {
-	const shared, newest = InitialVersion + 1, InitialVersion + 2
+func TestANodeDoesNotWaitForTheLastReleaseToActivateItsVersion(t *testing.T) {
+	n := newNetFoundedAt(t, 3, 28, shard.OldestVersion-2)
+	n.most = slices.Repeat([]uint64{shard.OldestVersion}, 3)
+	n.restartEach()
+	n.run(2*sec, nil)
 
-	for founder := range 2 {
-		t.Run(fmt.Sprint("founder ", founder), func(t *testing.T) {
-			n := newNetOfBinaries(t, 25, DefaultTiming.RaiseAfter, newest, newest, shared)
-			n.nodes[founder].service.FirstVersion = newest
-			n.run(3*sec, nil)
-			n.wantVersion("before the upgrade", 1, shared)
-
-			n.install(2, newest)
-			n.run(3*sec, nil)
-			n.wantVersion("after the upgrade", 1, shared)
-		})
-	}
+	follower := (n.mustLead() + 1) % 3
+	n.least = shard.OldestVersion
+	n.install(follower, shard.NewestVersion)
+	n.run(2*sec, nil)
+	n.same()
+	n.wantVersion("after the upgrade of one node", follower, shard.OldestVersion)
 }
 
-func TestOnlyANewClusterAwaitsItsVersion(t *testing.T) {
-	const active, newest, unknown = 4, 6, 0
+func TestAMigratedClusterServesOnlyInTheNewestVersion(t *testing.T) {
+	for missing := -1; missing < 3; missing++ {
+		n := newNetFoundedAt(t, 3, 29, InitialVersion)
+		n.run(2*sec, nil)
+		n.least, n.most, n.migrated = shard.OldestVersion, slices.Repeat([]uint64{shard.NewestVersion}, 3), true
+		for i, at := range n.nodes {
+			n.kill(i)
+			at.state = State{}
+		}
 
-	for _, c := range []struct {
-		name  string
-		first uint64 // the version with which this node founded the cluster
-		peer  uint64 // the highest version that another node supports
-		want  bool
-	}{
-		{name: "new", first: newest, peer: newest, want: true},
-		{name: "a founder has yet to join", first: newest, peer: unknown, want: true},
-		{name: "a founder runs an earlier release", first: newest, peer: active},
-		{name: "upgraded", first: active, peer: newest},
-		{name: "not a founder", first: unknown, peer: newest},
-	} {
-		state := State{Version: active, Speaks: []uint64{newest, newest, c.peer}}
-		if got := AwaitsVersion(&state, c.first); got != c.want {
-			t.Errorf("%s: got %t, want %t", c.name, got, c.want)
+		for i := range n.nodes {
+			if i != missing {
+				n.start(i)
+			}
+		}
+		present := (missing + 1) % 3
+		n.run(3*sec, func() bool { return n.nodes[present].state.Version != 0 })
+		n.wantVersion("in the first state that is published", present, shard.NewestVersion)
+
+		if missing >= 0 {
+			n.start(missing)
+			n.run(3*sec, func() bool { return n.nodes[missing].state.Version != 0 })
+			n.wantVersion("on the node that was missing", missing, shard.NewestVersion)
 		}
 	}
 }

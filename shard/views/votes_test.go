@@ -8,7 +8,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -47,7 +46,7 @@ func (n *serviceNet) beginReplace(leaver int) {
 
 func (n *serviceNet) cancel() {
 	n.changeTopology(func(s State) shard.Topology {
-		undone, err := shard.Cancel(s.Topology, s.Views, s.Members, slices.Repeat([]bool{true}, len(n.nodes)))
+		undone, err := shard.Undo(s.Topology, s.Views, s.Members)
 		if err != nil {
 			n.t.Fatal(err)
 		}
@@ -82,7 +81,7 @@ func (n *serviceNet) wantNonVoters(nodes ...int) {
 
 func TestReplacementOfADeadNodeSurvivesAnotherFailure(t *testing.T) {
 	for _, second := range []int{0, 2, 3} {
-		n, _ := newNetOfVersion(t, 3, uint64(second), capability.StagedSnapshots)
+		n, _ := newNetOfVersion(t, 3, uint64(second), shard.NewestVersion)
 		n.kill(1)
 		n.run(300*msec, nil)
 		n.beginReplace(1)
@@ -97,21 +96,11 @@ func TestReplacementOfADeadNodeSurvivesAnotherFailure(t *testing.T) {
 	}
 }
 
-// A node of an earlier release would ignore the swap, and so disagree about the voters.
-func TestVotesAreNotSwappedBeforeVersion5(t *testing.T) {
-	n, lead := newNetOfVersion(t, 3, 1, capability.StagedSnapshots-1)
-	leaver := (lead + 1) % 3
-	n.kill(leaver)
-	n.beginReplace(leaver)
-	n.run(2*DefaultTiming.Gone, nil)
-	n.wantNonVoters()
-}
-
 func TestRunningLeaverIsAMemberWithoutAVote(t *testing.T) {
 	const joiner = 3
 
 	for seed := range uint64(4) {
-		n, lead := newNetOfVersion(t, 3, seed, capability.StagedSnapshots)
+		n, lead := newNetOfVersion(t, 3, seed, shard.NewestVersion)
 		leaver := (lead + int(seed%2)) % 3
 		joinerDies := seed >= 2
 		n.beginReplace(leaver)
@@ -148,7 +137,7 @@ func TestRunningLeaverIsAMemberWithoutAVote(t *testing.T) {
 }
 
 func TestDrainedNodeLosesItsVoteWhenItIsGone(t *testing.T) {
-	n, lead := newNetOfVersion(t, 4, 1, capability.StagedSnapshots)
+	n, lead := newNetOfVersion(t, 4, 1, shard.NewestVersion)
 	leaver := (lead + 1) % 4
 	n.changeTopology(func(s State) shard.Topology {
 		return shard.Plan(s.Topology, shard.Intent{Kind: shard.DrainNode, Leaving: fmt.Sprint(leaver)})
@@ -186,7 +175,7 @@ func TestSnapshotDuringASwap(t *testing.T) {
 }
 
 func TestContactNeedsBothMajoritiesOfAJointConfiguration(t *testing.T) {
-	n, lead := newNetOfVersion(t, 5, 1, capability.MajorityKept)
+	n, lead := newNetOfVersion(t, 5, 1, shard.NewestVersion)
 	c := n.nodes[lead].service
 	member := func(i int) uint64 { return c.State.Members[(lead+i)%5] }
 	c.Conf = &raftpb.ConfState{Voters: []uint64{member(0), member(1), member(2)},
@@ -205,7 +194,7 @@ func TestContactNeedsBothMajoritiesOfAJointConfiguration(t *testing.T) {
 
 // Raft drops its proposal to end a joint configuration while a transfer of the leadership is pending.
 func TestJointConfigurationEndsAfterAFailedTransfer(t *testing.T) {
-	n, lead := newNetOfVersion(t, 5, 1, capability.MajorityKept)
+	n, lead := newNetOfVersion(t, 5, 1, shard.NewestVersion)
 	c := &n.nodes[lead].service
 	dead, wiped := (lead+1)%5, (lead+2)%5
 	n.kill(dead)

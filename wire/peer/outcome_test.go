@@ -62,9 +62,6 @@ func TestOutcomesRoundTrip(t *testing.T) {
 				if err := codec.Decode(&received, frame[wire.HeadSize:]); err != nil {
 					t.Fatalf("version %d: %v", version, err)
 				}
-				if received.Record != c.onWire {
-					t.Errorf("version %d: decoded the record %+v, want %+v as released", version, received.Record, c.onWire)
-				}
 				if got := OutcomeOf(&received); got != c.reply {
 					t.Errorf("version %d: received %+v, want %+v", version, got, c.reply)
 				}

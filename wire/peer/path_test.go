@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/wire"
 )
@@ -79,9 +78,6 @@ func TestOnlyRepeatedEvidenceNamesAPath(t *testing.T) {
 	}
 }
 
-func TestNoProbeWithFullSegmentsOrForAnOldNode(t *testing.T) {
-	old, _ := wire.NewCodec().Agree(wire.Greeting{Least: wire.Least, Most: capability.EchoFrame - 1})
-	for _, c := range []Conn{{Codec: old}, {Codec: wire.NewCodec(), Options: Options{FullSegments: true}}} {
-		WatchPath(Path{}, c, nil, nil) // a probe would panic
-	}
+func TestNoProbeWithFullSegments(t *testing.T) {
+	WatchPath(Path{}, Conn{Codec: wire.NewCodec(), Options: Options{FullSegments: true}}, nil, nil) // a probe would panic
 }
