@@ -30,7 +30,7 @@ PACKAGES := g++ librocksdb-dev
 # ESLint is named by its path, because the versions from npm have other flags.
 LINTERS := shellcheck /usr/share/nodejs/eslint/bin/eslint.js:eslint flake8 mypy tsc:node-typescript
 # What tests run, as PROGRAM or PROGRAM:PACKAGE.
-TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat restic curl nc.openbsd:netcat-openbsd jq python3 node:nodejs systemd-analyze:systemd pg_createcluster:postgresql $(LINTERS)
+TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat restic zstd curl nc.openbsd:netcat-openbsd jq python3 node:nodejs systemd-analyze:systemd pg_createcluster:postgresql $(LINTERS)
 SOURCES := aggregator bench cli client gateway internal node shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
 RACE := ./wire/... ./node/... ./gateway/... ./aggregator/... ./client/... ./cli/... ./internal/...

@@ -60,7 +60,7 @@
 //     the peer's versions yet. An older receiver skips the elements that it does not know.
 //
 // This build supports versions 11 and 12. Version 12 adds the position of a page, authrevision, authrequired, erasures
-// and the operation erase. It removes fields, email, group, query and more from search; in version 11 they are ignored.
+// and the operation erase.
 //
 // A greeting with the role client and the range 7 to 7 is that of the manual's client, which works with every release.
 // It stands for the lowest version that the receiver supports.
@@ -203,7 +203,7 @@
 //	search       scans one shard in list order, for at most limit users that match selection. It needs no index. The
 //	             replica stops after about 20 ms or 512 KiB. With index, it examines only the users whom indexes
 //	             propose. Such a search can be for all of shards, which ascend: after then applies to the first, and
-//	             shard is where the whole page begins
+//	             shard is where the whole page begins. fields, email, group, query and more are ignored
 //	hits         response to search. after is the last user that was examined, and empty if there was none. If more is
 //	             true, the shard may have further users, and the next search continues after that one. users is the
 //	             number of matches if the selection asks for a count, and otherwise 0. For a search with shards, all

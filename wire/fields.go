@@ -35,12 +35,6 @@ func addedIn(version uint64, f field) field {
 	return f
 }
 
-// removedIn returns a copy of a field that exists only before the given version.
-func removedIn(version uint64, f field) field {
-	f.until = version - 1
-	return f
-}
-
 // In the constructors below, ptr returns the address of the field's value within a message.
 
 func uintField(name string, ptr func(*Message) *uint64) field {

@@ -2,7 +2,8 @@ package wire
 
 import "github.com/vmihailenco/msgpack/v5"
 
-// query is a field of version 11 that repeats some terms of a search's selection. It is sent empty, and never read.
+// query is the field in which the last release repeats some terms of a search's selection. It is sent empty, and never
+// read.
 var query = newField(
 	tuple("query", []Shape{
 		{Name: "text", Type: String},

@@ -20,6 +20,7 @@ import (
 // omits --event-retention, which format 6 did not save, and the events must survive that.
 func startSaved(t *testing.T, plan dev.Plan) *testCluster {
 	t.Helper()
+	plan.Flags = append(plan.Flags, "--migrate")
 	processes, err := dev.Start(t.Context(), plan)
 	c := adoptUnsettled(t, plan, processes, err)
 	succeed(t, cluster.AwaitSync(plan.Addrs, patience))

@@ -52,7 +52,7 @@ func checkSavedFieldIndexes(t *testing.T, r indexedRelease) {
 			c.hasSavedUsers(t, users)
 			c.hasSavedIndexes(t, users)
 			c.servesFromIndexes(t, c.savedResponses(t, "lists.json"))
-			if r.format >= store.SparseIndexFormat {
+			if r.format >= savedSparse.format {
 				c.scansForMissingValues(t, c.savedResponses(t, "sparse.json"))
 			}
 			if !losesLeader {

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"net/http"
 	"net/url"
 	"os"
 	"os/exec"
@@ -27,6 +28,7 @@ import (
 	"tandem/bench/workload"
 	"tandem/gateway/gatewaytest"
 	"tandem/internal/cli/dev"
+	"tandem/node/store"
 	"tandem/shard"
 )
 
@@ -215,22 +217,94 @@ func directoryContents(t *testing.T, dirs ...string) map[string]fileState {
 	return contents
 }
 
-func TestSavedFormat5Opens(t *testing.T) {
+// oldArchives has the size of each saved cluster that needs a migration. It is never modified.
+var oldArchives = map[string]shard.Layout{"format-2": savedLayouts[2], "format-5": savedLayouts[5],
+	"format-6": savedLayouts[6], "format-7": savedLayouts[7], "format-7-00331e70": savedLayouts[7],
+	"format-8": savedLayouts[8], "format-8-457cfbfe": savedLayouts[8], "format-9": savedLayouts[9],
+	"format-10": savedLayouts[10]}
+
+// In every archive, db-2 was down during the last writes, so the other nodes can serve without it.
+func TestEveryOldClusterMigratesWithANodeMissing(t *testing.T) {
 	t.Parallel()
-	plan, users := unpackSaved(t, 5)
+	for name, layout := range oldArchives {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const missing = 2
+			plan, users := unpackArchive(t, name, layout)
 
-	dir := filepath.Join(plan.Dir, "db-0")
-	before := directoryContents(t, dir)
-	if out, err := migrateNode(plan, 0); err != nil || !strings.Contains(out, "nothing to do") {
-		t.Errorf("migrating the current format: got error %v, want nothing to do: %s", err, out)
-	}
-	if !maps.Equal(before, directoryContents(t, dir)) {
-		t.Error("node migrate changed a directory of the current format")
-	}
+			var processes []dev.Process
+			t.Cleanup(func() { dev.StopProcesses(processes, dev.StopGrace) })
+			for i, argv := range dev.Commands(plan) {
+				if i == missing {
+					continue
+				}
+				if i < plan.Nodes {
+					isRefusedUnmigrated(t, plan, i)
+					migrateThroughKills(t, plan, i)
+				}
+				p, err := dev.Launch(plan.Dir, fmt.Sprint("first-", i), argv)
+				succeed(t, err)
+				processes = append(processes, p)
+			}
 
-	c := startPlan(t, plan)
-	c.hasSavedUsers(t, users)
-	c.acceptsSavedETag(t, users["u1"])
+			c := &testCluster{t: t, plan: plan, client: http.DefaultClient}
+			for id, saved := range users {
+				if got := c.eventually(200, "GET", "/api/user?id="+url.QueryEscape(id), ""); !strings.Contains(got.body, `"id"`) {
+					t.Errorf("without db-2: user %.50v is missing", saved.User)
+				}
+			}
+			dev.StopProcesses(processes, dev.StopGrace)
+
+			isRefusedUnmigrated(t, plan, missing)
+			migrateAll(t, plan)
+			whole := startSaved(t, plan)
+			whole.hasSavedUsers(t, users)
+			whole.acceptsSavedETag(t, users["u1"])
+		})
+	}
+}
+
+// isRefusedUnmigrated checks that node i exits and names the migration, and that it leaves the format as it is.
+func isRefusedUnmigrated(t *testing.T, plan dev.Plan, i int) {
+	t.Helper()
+	dir, argv := filepath.Join(plan.Dir, plan.Names[i]), dev.Commands(plan)[i]
+	before, _ := store.CheckFormat(dir)
+
+	command := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
+	out, _ := command.CombinedOutput()
+	if code := command.ProcessState.ExitCode(); code != 3 || !strings.Contains(string(out), "node migrate --data "+dir) {
+		t.Fatalf("%s: got exit code %d, want 3 and the command that migrates: %s", plan.Names[i], code, out)
+	}
+	if after, _ := store.CheckFormat(dir); after != before {
+		t.Errorf("%s: the refusal changed the format from %d to %d", plan.Names[i], before, after)
+	}
+}
+
+// migrateThroughKills kills each migration of node i later than the one before, until one finishes.
+func migrateThroughKills(t *testing.T, plan dev.Plan, i int) {
+	t.Helper()
+	for limit := 20 * time.Millisecond; ; limit += limit / 2 {
+		out, err := migrateNode(plan, i, "timeout", "--foreground", "-s", "KILL", fmt.Sprint(limit.Seconds()))
+		if err == nil {
+			return
+		}
+		if !strings.Contains(err.Error(), "137") {
+			t.Fatalf("migrating %s after a kill: %v: %s", plan.Names[i], err, out)
+		}
+	}
+}
+
+func TestTheLastReleaseNeedsNoMigration(t *testing.T) {
+	t.Parallel()
+	plan, _ := unpackArchive(t, savedResized.archive, savedResized.layout)
+
+	for i, name := range plan.Names {
+		out, err := migrateNode(plan, i)
+		format, _ := store.CheckFormat(filepath.Join(plan.Dir, name))
+		if err != nil || !strings.Contains(out, "nothing to do") || format != savedResized.format {
+			t.Errorf("%s: got format %d and error %v, want nothing to do: %s", name, format, err, out)
+		}
+	}
 }
 
 func TestSavedFormat2IsRejectedAndLeftUnchanged(t *testing.T) {

@@ -23,7 +23,7 @@ func TestUpgradePage(t *testing.T) {
 	for column, want := range map[string]string{
 		"Release":        proc.BuildLabels("")["version"],
 		"Protocols":      fmt.Sprint(wire.Least, " to ", wire.Most),
-		"Data formats":   fmt.Sprint(store.Format, " to ", store.NewestFormat),
+		"Data formats":   fmt.Sprint(store.OldestFormat, " to ", store.NewestFormat),
 		"Backup formats": fmt.Sprint("1 to ", manifest.Format),
 	} {
 		if got := newest[column]; got != want {

@@ -55,16 +55,13 @@ func TestEachParameterThatSelectsUsersIsInTheManual(t *testing.T) {
 }
 
 // This test adds a row, so it must not run in parallel.
-func TestABoundThatProtocol5LacksBecomesATerm(t *testing.T) {
+func TestANewBoundBecomesATerm(t *testing.T) {
 	parametersByName["new"] = Parameter{Name: "new", Kind: TimeBound, Field: "updated", Op: search.Less}
 	defer delete(parametersByName, "new")
 
 	q, bad := ParseListQuery(url.Values{"new": {"1970-01-01T00:00:00.0015Z"}, "q": {"ada"}})
 	if bad != nil {
 		t.Fatal(bad)
-	}
-	if FitsInSimple(&q) {
-		t.Error("the query fits in a frame of protocol version 5, which would drop the bound")
 	}
 	for updated, want := range map[int64]bool{1: true, 2: false} {
 		user := shard.Record{Name: "Ada", Updated: updated}

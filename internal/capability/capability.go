@@ -20,7 +20,6 @@ const (
 	ErasureFrames = 12 // the operation Erase, and the kind Erasures
 
 	ArrayConditions = 12 // every operator of a selection looks into arrays
-	TermsOnly       = 12 // a Search has no fields that repeat its selection
 )
 
 // Capabilities that every running cluster has, but that change the result of a Raft entry. They are part of the stored

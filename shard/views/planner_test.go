@@ -56,10 +56,8 @@ func TestNextStep(t *testing.T) {
 			want: PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},
 		{name: "the receiver is silent", change: handedOver(true), presence: [5]Presence{3: Late},
 			want: PlannerStep{Waiting: "d does not respond"}},
-		{name: "a repair", change: func(s *State) {
-			handedOver(false)(s)
-			s.Topology.Slots[0].Status = shard.SlotActive
-		}, want: PlannerStep{Waiting: "shard 0 is being repaired on a"}},
+		{name: "the leaving backup is out of sync", change: handedOver(false),
+			want: PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},
 		{name: "the leaving backup is gone", change: handedOver(false), presence: [5]Presence{0: Gone},
 			want: PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},
 		{name: "a repair beside a witness", change: witnessed(shard.SlotActive),
