@@ -51,7 +51,7 @@ func TestTranscriptsAllowSlowResponses(t *testing.T) {
 // withFreshDeadline returns a frame with a deadline that a node on this machine accepts, if it is a write.
 func withFreshDeadline(t *testing.T, frame []byte) []byte {
 	var m wire.Message
-	codec, _ := wire.NewCodec().Agree(wire.Greeting{Least: 7, Most: 7}) // as on the page
+	codec, _ := wire.NewCodec().Agree(wire.Greeting{Least: 7, Most: 7, Role: "client"}) // as on the page
 	succeed(t, codec.Decode(&m, frame[5:]))
 	if m.Kind != wire.Write {
 		return frame

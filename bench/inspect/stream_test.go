@@ -81,8 +81,8 @@ func observeAll(t *testing.T, f Filter) (lines []string, sum summary) {
 		from, to string
 		m        wire.Message
 	}{
-		{gateway, leader, wire.Message{Kind: wire.Hello, ID: 1, Greeting: wire.Greeting{Least: 3, Most: 3, Name: "g", Role: "gateway"}}},
-		{leader, gateway, wire.Message{Kind: wire.Welcome, ID: 1, Greeting: wire.Greeting{Least: 3, Most: 3, Name: "db-0", Role: "node"}}},
+		{gateway, leader, wire.Message{Kind: wire.Hello, ID: 1, Greeting: wire.Greeting{Least: wire.Least, Most: wire.Least, Name: "g", Role: "gateway"}}},
+		{leader, gateway, wire.Message{Kind: wire.Welcome, ID: 1, Greeting: wire.Greeting{Least: wire.Least, Most: wire.Least, Name: "db-0", Role: "node"}}},
 		{gateway, leader, wire.Message{Kind: wire.Write, ID: 2, Shard: 3, Op: wire.Create, Record: wire.Record{ID: "ada"}}},
 		{gateway, leader, wire.Message{Kind: wire.Get, ID: 3, Shard: 4, Record: wire.Record{ID: "bob"}}},
 		{link, backup, wire.Message{Kind: wire.Append, Shard: 3, Epoch: 1, LSN: 7, Entries: []wire.Entry{{ID: "ada"}}}},

@@ -29,9 +29,8 @@ func TestListOfNodes(t *testing.T) {
 	const slots = `"revision":2,"slots":[{"name":"db-3","address":"h:1","status":"joining"}]`
 
 	for line, want := range map[string]string{
-		`{"kind":"hello","greeting":{"least":3,"most":3}}`:               `"nonce":0}}`,
-		`{"kind":"hello","greeting":{"least":3,"most":4}}`:               `"nonce":0,"revision":0,"slots":[]}}`,
-		`{"kind":"hello","greeting":{"least":3,"most":4,` + slots + `}}`: slots + `}}`,
+		`{"kind":"hello","greeting":{"least":11,"most":11}}`:               `"nonce":0,"revision":0,"slots":[],"recovered":0}}`,
+		`{"kind":"hello","greeting":{"least":11,"most":11,` + slots + `}}`: slots + `,"recovered":0}}`,
 		`{"kind":"cluster",` + slots + `,"ring":[0],"learners":[{"shard":5}]}`: slots +
 			`,"ring":[0],"targets":[],"learners":[{"shard":5,"node":0}]}`,
 	} {
@@ -62,9 +61,8 @@ func TestInvalidLines(t *testing.T) {
 		`{"kind":"raft","data":"00","crc":-1}`: "crc: expected",
 		`{"kind":"raft","data":"00","crc":1}`:  "bad checksum",
 
-		`{"kind":"cluster","slots":[{"status":"gone"}]}`:                "one of empty joining active leaving",
-		`{"kind":"hello","greeting":{"least":3,"most":3,"revision":1}}`: "expected 14 elements, found 16",
-		`{"kind":"get","greeting":{}}`:                                  `unknown field "greeting"`,
+		`{"kind":"cluster","slots":[{"status":"gone"}]}`: "one of empty joining active leaving",
+		`{"kind":"get","greeting":{}}`:                   `unknown field "greeting"`,
 	} {
 		_, err := Make(wire.NewCodec(), []byte(line), true)
 		if err == nil || !strings.Contains(err.Error(), want) {
