@@ -3,15 +3,16 @@ package main
 import (
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/shard/attributes"
+	"tandem/shard/search"
 	"tandem/wire"
 )
 
@@ -29,9 +30,6 @@ func writeAttributes(id string, op wire.Op, text string) *wire.Message {
 func TestAttributes(t *testing.T) {
 	t.Parallel()
 	wirings, view, ids := startCluster(t), shard.InitialView(nodetest.Layout, 0), nodetest.IDs(0, 3)
-	for _, w := range wirings {
-		eventually(t, "attributes are active", func() bool { return w.State.Load().Version >= capability.Attributes })
-	}
 	replicas := []*bus.Wiring{wirings[view.Leader], wirings[view.Backup]}
 
 	began := time.Now().UnixMilli()
@@ -51,7 +49,7 @@ func TestAttributes(t *testing.T) {
 
 	t.Run("invalid", func(t *testing.T) { testInvalidAttributes(t, connect(t, replicas[0]), ids[2]) })
 	for _, w := range replicas {
-		t.Run("old client at "+w.Config.Name, func(t *testing.T) { testOldClient(t, w, plain, rich) })
+		t.Run("oldest protocol at "+w.Config.Name, func(t *testing.T) { testOldestProtocol(t, w, plain, rich) })
 	}
 
 	t.Run("text commands", func(t *testing.T) {
@@ -99,47 +97,31 @@ func testInvalidAttributes(t *testing.T, c client, id string) {
 	}
 }
 
-// testOldClient checks that a client of protocol version 4 gets an error only for the user with attributes (rule R66).
-func testOldClient(t *testing.T, node *bus.Wiring, plain, rich wire.Record) {
-	old := connectAs(t, node, capability.AttributeFrames-1)
-	get := func(id string) *wire.Message {
-		return &wire.Message{Kind: wire.Get, ID: 2, Record: wire.Record{ID: id}}
-	}
-	reason := shard.HiddenAttributes(rich.ID)
+// testOldestProtocol checks that a gateway of the last release gets both users whole, however it reads them.
+func testOldestProtocol(t *testing.T, node *bus.Wiring, plain, rich wire.Record) {
+	c := connectAs(t, node, wire.Least)
 
-	plain.Created, plain.Updated = 0, 0
-	if got := old.askServed(get(plain.ID)); got.Record != plain {
-		t.Errorf("get: got %+v, want %+v", got, plain)
-	}
-
-	for name, m := range map[string]*wire.Message{"get": get(rich.ID), "update": writeAttributes(rich.ID, wire.Update, "")} {
-		if got := old.askServed(m); got.Code != wire.BadRequest || got.Text != reason {
-			t.Errorf("%s: got %+v, want BadRequest with %q", name, got, reason)
+	for _, want := range []wire.Record{plain, rich} {
+		if got := c.askServed(&wire.Message{Kind: wire.Get, ID: 2, Record: wire.Record{ID: want.ID}}); got.Record != want {
+			t.Errorf("get: got %+v, want %+v", got, want)
 		}
 	}
-	eventually(t, "the list fails for good", func() bool {
-		got := old.ask(&wire.Message{Kind: wire.List, ID: 2, Limit: 10})
-		return got.Code == wire.Stuck && got.Text == reason
-	})
-	if got := old.askServed(writeAttributes(rich.ID, wire.Replace, "")); got.Code != wire.BadRequest {
-		t.Errorf("replace: got %+v, want BadRequest", got)
+
+	page := c.askServed(&wire.Message{Kind: wire.List, ID: 2, Limit: 10})
+	if !slices.Contains(page.Records, plain) || !slices.Contains(page.Records, rich) {
+		t.Errorf("list: got %+v, want both users", page)
 	}
-	if got := connect(t, node).askServed(get(rich.ID)); got.Record != rich {
-		t.Errorf("after the refused writes: got %+v, want %+v", got, rich)
+
+	hasN := &wire.Selection{Terms: []wire.Term{{Field: `"n"`, Op: search.Present, Then: 1}}}
+	hits := c.askServed(&wire.Message{Kind: wire.Search, ID: 2, Limit: 10, Selection: hasN})
+	if !slices.Equal(hits.Records, []wire.Record{rich}) {
+		t.Errorf("search: got %+v, want only %+v", hits, rich)
 	}
 
 	changes := &wire.Message{Kind: wire.Changes, ID: 2, Cursors: []wire.Cursor{{Origin: wire.FromOldest}}}
-	var got *wire.Message
-	eventually(t, "the feed responds", func() bool { got = old.ask(changes); return got.Runs[0].State == wire.RunFound })
-	if len(got.Entries) != 1 || got.Entries[0].ID != plain.ID {
-		t.Fatalf("changes: got %+v, want only the write before the first attributes", got.Entries)
+	var events []wire.Entry
+	eventually(t, "the feed has all three writes", func() bool { events = c.ask(changes).Entries; return len(events) == 3 })
+	if events[0].ID != plain.ID || events[2].Attributes != rich.Attributes {
+		t.Errorf("changes: got %+v, want the plain user first and the merged attributes last", events)
 	}
-
-	changes.Cursors[0] = wire.Cursor{After: wire.LogPosition{Epoch: plain.Epoch, LSN: plain.LSN}}
-	eventually(t, "the feed names the user", func() bool {
-		if got = old.ask(changes); got.Runs[0].State != wire.RunUnavailable {
-			t.Fatalf("further changes: got %+v, want the shard unavailable", got)
-		}
-		return strings.Contains(got.Text, reason)
-	})
 }

@@ -11,9 +11,11 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/internal/host"
+	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/peer"
 )
 
 func TestClientCertificateAllowsOnlyUsers(t *testing.T) {
@@ -60,6 +62,38 @@ func TestClientCertificateAllowsOnlyUsers(t *testing.T) {
 	}
 }
 
+// Only the client of docs/internals/wire.md may give a version that is not supported.
+func TestHelloOfAnOldProtocolIsRefused(t *testing.T) {
+	node := startCluster(t)[0]
+
+	for _, versions := range [][2]uint64{{7, 7}, {3, 7}, {7, 10}, {3, 10}} {
+		for _, role := range []string{shard.RoleClient, shard.RoleGateway, shard.RoleNode} {
+			conn, err := net.Dial("tcp", node.Config.Listen)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+
+			g := bus.Handshake(&node.Node)
+			g.Least, g.Most, g.Role, g.Name = versions[0], versions[1], role, "db-1"
+			c := newClient(t, conn)
+			c.codec = c.codec.As(wire.Least)
+			got := c.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)})
+
+			if versions == [2]uint64{7, 7} && role == shard.RoleClient {
+				if got.Kind != wire.Welcome {
+					t.Errorf("the documented client: got %+v, want a welcome", got)
+				}
+				continue
+			}
+			want := fmt.Sprintf("the other side supports %d to %d", g.Least, g.Most)
+			if got.Code != peer.CodeOf(shard.OtherVersion) || !strings.Contains(got.Text, want) {
+				t.Errorf("a %s with %v: got code %d with %q, want the version error", role, versions, got.Code, got.Text)
+			}
+		}
+	}
+}
+
 func TestWritesOfDirectClientsAreValidated(t *testing.T) {
 	node := startCluster(t)[0]
 	conn, err := net.Dial("tcp", node.Config.Listen)
@@ -79,7 +113,7 @@ func TestWritesOfDirectClientsAreValidated(t *testing.T) {
 		"name and email":        func(m *message) { m.Record.Name = strings.Repeat("n", shard.MaxText+1) },
 		"without white space":   func(m *message) { m.Record.Attributes = `{"a": 1}` },
 		"expected a request id": func(m *message) { m.Request = wire.RequestID{} },
-		"found 0x20":            func(m *message) { m.Op, m.Fields = wire.Update, wire.OldClient },
+		"found 0x20":            func(m *message) { m.Op, m.Fields = wire.Update, 0x20 },
 		"found 0x10":            func(m *message) { m.Fields = wire.HasCreated },
 		"patch of the":          func(m *message) { m.Op, m.Fields = wire.Update, wire.HasAttributes },
 		"creation time":         func(m *message) { m.Record.Created = 5 },

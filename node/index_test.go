@@ -34,10 +34,6 @@ func expectResponse(t *testing.T, node *bus.Wiring, command, want string) {
 func TestIndexCommands(t *testing.T) {
 	nodes := startCluster(t)
 	first := nodes[0]
-	eventually(t, "the cluster can have indexes", func() bool {
-		list := query[textapi.IndexList](t, first, "INDEX LIST")
-		return len(list.Indexes) > 0 && list.Unsupported == ""
-	})
 
 	for _, step := range [][2]string{
 		{"INDEX", "needs an action"},
@@ -52,20 +48,20 @@ func TestIndexCommands(t *testing.T) {
 		{"INDEX ESTIMATE", "INDEX ESTIMATE takes 1 argument"},
 		{"INDEX ESTIMATE created", `"indexes":{"created":0,"email":0,"group":0}}`},
 		{"INDEX SAMPLE", `{"users":0,"json":0,"stored":0,"indexes":{"email":0,"group":0}}`},
-		{"INDEX DROP email", `{"revision":0,"changed":false}`},
-		{"index create email", `{"revision":1,"changed":true}`},
-		{"INDEX CREATE email", `{"revision":2,"changed":false}`},
-		{"INDEX CREATE group", `{"revision":3,"changed":true}`},
-		{"INDEX DROP email", `{"revision":4,"changed":true}`},
+		{"INDEX DROP email", `{"revision":1,"changed":false}`},
+		{"index create email", `{"revision":2,"changed":true}`},
+		{"INDEX CREATE email", `{"revision":3,"changed":false}`},
+		{"INDEX CREATE group", `{"revision":4,"changed":true}`},
+		{"INDEX DROP email", `{"revision":5,"changed":true}`},
 	} {
 		expectResponse(t, first, step[0], step[1])
 	}
 
-	eventually(t, "every replica has only the group index, and every directory the later format", func() bool {
+	eventually(t, "every replica has only the group index, and every directory the newest format", func() bool {
 		var ready [shard.NumIndexes]int
 		for _, node := range nodes {
 			identity, err := store.ReadIdentity(node.DB)
-			if err != nil || identity.Format < store.ExtendedFormat || identity.Slot != nil {
+			if err != nil || identity.Format != store.NewestFormat || identity.Slot != nil {
 				return false
 			}
 
@@ -94,19 +90,8 @@ func readyIndexes(t *testing.T, node *bus.Wiring) (names []string) {
 	return names
 }
 
-// startWithFieldIndexes starts a cluster, and returns the leader of shard 0 once that can have field indexes.
-func startWithFieldIndexes(t *testing.T) *bus.Wiring {
-	node := startCluster(t)[0]
-	eventually(t, "the directory has the format for field indexes", func() bool {
-		identity, err := store.ReadIdentity(node.DB)
-		return err == nil && identity.Format >= store.SparseIndexFormat
-	})
-
-	return node
-}
-
 func TestFieldIndexCommands(t *testing.T) {
-	node := startWithFieldIndexes(t)
+	node := startCluster(t)[0]
 	writeAll(t, connect(t, node), nodetest.IDs(0, 20), wire.Create, "Ada")
 
 	eventually(t, "INDEX ESTIMATE has a size", func() bool { // it does not wait until the users are in RocksDB
@@ -136,12 +121,12 @@ func TestFieldIndexCommands(t *testing.T) {
 }
 
 func TestAWrongFieldIndexIsRebuilt(t *testing.T) {
-	node := startWithFieldIndexes(t)
+	node := startCluster(t)[0]
 	c, ids := connect(t, node), nodetest.IDs(0, 4)
 	writeAll(t, c, ids[:3], wire.Create, "Ada")
 
 	find := func(field string) *wire.Message {
-		return c.askServed(&wire.Message{Kind: wire.Search, ID: 1, Limit: 10, Query: &wire.Query{},
+		return c.askServed(&wire.Message{Kind: wire.Search, ID: 1, Limit: 10,
 			Selection: &wire.Selection{Index: field, Terms: []wire.Term{{Field: "name", Op: search.Equal, Value: `"Ada"`, Then: 1}}}})
 	}
 	awaitIndex := func() {

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/config"
@@ -45,8 +44,7 @@ func requestChange(t *testing.T, wiring *bus.Wiring, text string) (result textap
 	return result
 }
 
-// awaitChangeable waits until all nodes have announced their protocol versions. Until then, the cluster refuses to
-// change its nodes.
+// awaitChangeable waits until a dry run shows that the cluster can change its nodes.
 func awaitChangeable(t *testing.T, wiring *bus.Wiring) {
 	t.Helper()
 	eventually(t, "the nodes can be changed", func() bool {
@@ -82,21 +80,6 @@ func TestChangeIsRefusedWithItsCause(t *testing.T) {
 			t.Errorf("%s: got %+v, want %q", text, got, want)
 		}
 	}
-
-	raw, err := net.Dial("tcp", node.Config.Listen)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer raw.Close()
-	old := bus.Handshake(&node.Node)
-	old.Role, old.Name, old.Most = shard.RoleGateway, "old", capability.ClusterFrame-1
-	gateway := newClient(t, raw)
-	gateway.codec = gateway.codec.As(old.Most)
-	gateway.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(old)})
-	eventually(t, "a gateway of an earlier release prevents the change", func() bool {
-		got := requestChange(t, node, "CHANGE DRYRUN ADD db-3 127.0.0.1:9")
-		return got.Code == textapi.Refused && strings.Contains(got.Error, "gateway old")
-	})
 
 	nodes := query[textapi.Nodes](t, node, "NODES")
 	if nodes.Revision != 0 || nodes.Operation != nil || !slices.Equal(nodes.Ring, []string{"db-0", "db-1", "db-2"}) {
@@ -141,7 +124,7 @@ func TestAddOfANodeThatNeverStartsCanBeCancelled(t *testing.T) {
 
 func TestNodeThatNeverStartsCanBeSuperseded(t *testing.T) {
 	node := startCluster(t)[0]
-	eventually(t, "protocol 5 is active", func() bool { return node.State.Load().Version >= capability.ReplacingJoiners })
+	awaitChangeable(t, node)
 
 	for _, text := range []string{"REPLACE db-1 db-3 ", "REPLACE db-1 db-4 ", "REPLACE db-4 db-5 "} {
 		got := requestChange(t, node, "CHANGE "+text+listen(t).Addr().String())

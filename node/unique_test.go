@@ -5,14 +5,17 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
-	"tandem/internal/capability"
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/space"
+	"tandem/shard/unique"
 	"tandem/wire"
+	"tandem/wire/peer"
 )
 
 // startUnique starts a cluster with a verified constraint on emails.
@@ -28,15 +31,34 @@ func startUnique(t *testing.T) []*bus.Wiring {
 	return wirings
 }
 
-// writeEmail writes as a gateway of 9d73a358 does, for which the node reserves the email.
+// writeEmail reserves an email and writes it, as a gateway does.
 func writeEmail(t *testing.T, wirings []*bus.Wiring, op wire.Op, id, email string, want wire.Result) {
 	t.Helper()
-	m := write(id, op, 1)
-	m.Fields, m.Record.Email = wire.HasEmail, email
-	_, _ = rand.Read(m.Request[:])
+	state := wirings[0].State.Load()
+	known := unique.Known{Constraints: &state.Constraints, Views: state.Views}
 
-	if got := connectAs(t, wirings[leaderOf(id)], capability.UniqueFrames-1).askServed(m); got.Result != want {
-		t.Fatalf("operation %d on %s: got %+v, want the result %d", op, id, got, want)
+	job, next := unique.Step(unique.Write(op, &shard.Record{ID: id, Email: email}), known, nil)
+	for next.Kind != 0 {
+		var replies []shard.Reply
+		for _, r := range next.Requests {
+			m := peer.RequestFrame(r.Shard, &r.Change)
+			if next.Kind == unique.WriteUser {
+				m.Kind, m.Op, m.Fields, m.Record.Email = wire.Write, op, wire.HasEmail, email
+				_, _ = rand.Read(m.Request[:])
+			}
+			m.ID, m.Deadline = 2, host.Clock()+int64(10*time.Second)
+
+			got := connect(t, wirings[shard.InitialView(nodetest.Layout, r.Shard).Leader]).askServed(m)
+			if got.Kind != wire.Outcome {
+				t.Fatalf("operation %d on %s: got %+v, want an outcome", op, id, got)
+			}
+			replies = append(replies, peer.OutcomeOf(got))
+		}
+		job, next = unique.Step(job, known, replies)
+	}
+
+	if next.Reply.Result != want {
+		t.Fatalf("operation %d on %s: got %+v, want the result %d", op, id, next.Reply, want)
 	}
 }
 
@@ -100,7 +122,7 @@ func TestAPurgeRemovesStaleReservations(t *testing.T) {
 		!store.TablesOf(w.DB, 0).Clean {
 		t.Errorf("got the report %s and the digest %s, want a finished purge, clean files and 1 reservation", report, digest)
 	}
-	writeEmail(t, wirings, wire.Create, "other", emails[2], wire.Exists)
+	writeEmail(t, wirings, wire.Create, "other", emails[2], wire.Taken)
 }
 
 func TestASampleCountsTheUsersWithoutAUniqueValue(t *testing.T) {

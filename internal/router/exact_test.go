@@ -15,7 +15,6 @@ import (
 
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/internal/api"
-	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/search"
@@ -415,14 +414,8 @@ func (w *queryWorld) execute(node string, m *wire.Message) *wire.Message {
 	switch luck := w.random.IntN(50); {
 	case luck < 2 && m.Kind != wire.Get: // a get would be retried by the real clock
 		return &wire.Message{Kind: wire.Error, Code: wire.Unavailable}
-	case len(m.Set) > 0 && usesIndex:
+	case usesIndex:
 		return w.searchShards(m, luck == 2)
-	case luck == 2 && usesIndex:
-		return &wire.Message{Kind: wire.Error, Code: wire.TooMany}
-	case usesIndex && search.IsRanked((*search.Query)(m.Selection)):
-		return w.searchByRank(m)
-	case usesIndex: // the users are in the order of a scan
-		m.Selection.Index = ""
 	}
 
 	return w.store.Respond(node, m)
@@ -488,35 +481,6 @@ func (w *queryWorld) searchShards(m *wire.Message, givesUp bool) *wire.Message {
 	return hits
 }
 
-// searchByRank responds like a node of protocol version 9 that reads the index of the query's order.
-func (w *queryWorld) searchByRank(m *wire.Message) *wire.Message {
-	q := search.Query(*m.Selection)
-	q.Above = []byte(max(string(q.Above), string(m.After)))
-	matcher := search.NewMatcher(&q)
-
-	ranks, hits := map[string][]byte{}, &wire.Message{Kind: wire.Hits, Shard: m.Shard}
-	unrankedFollow := string(q.Above) < search.FirstUnranked
-	for _, user := range w.store.Ordered(int(m.Shard)) {
-		matches := search.Matches(matcher, (*shard.Record)(&user))
-		if matches && (string(matcher.Rank) < search.FirstUnranked) == unrankedFollow {
-			ranks[user.ID], hits.Records = bytes.Clone(matcher.Rank), append(hits.Records, user)
-		}
-	}
-	slices.SortFunc(hits.Records, func(a, b wire.Record) int { return bytes.Compare(ranks[a.ID], ranks[b.ID]) })
-
-	n := min(len(hits.Records), int(m.Limit))
-	hits.Records, hits.More = hits.Records[:n], n == int(m.Limit)
-	if n > 0 {
-		hits.After = ranks[hits.Records[n-1].ID]
-	}
-	endsBefore := len(q.Below) > 0 && string(q.Below) < search.FirstUnranked
-	if !hits.More && unrankedFollow && !endsBefore {
-		hits.More, hits.After = true, []byte(search.FirstUnranked)
-	}
-
-	return hits
-}
-
 // never is a timeout that neither the real clock nor the virtual one reaches.
 const never = 1000 * time.Hour
 
@@ -526,7 +490,7 @@ func (w *queryWorld) connect(indexedFields []string) {
 	for i := range w.store.Layout.Nodes {
 		name := "db-" + strconv.Itoa(i)
 		link := newLink(name, never, nil)
-		link.version.Store(new(min(wire.Most, capability.FieldIndexFrames+w.random.Uint64N(3)))) // a third are not upgraded yet
+		link.version.Store(new(min(wire.Most, wire.Least+w.random.Uint64N(3)))) // a third are not upgraded yet
 		set.Nodes = append(set.Nodes, Node{Name: name, Links: []*Link{link}})
 	}
 	w.router = &Router{Config: Config{Deadline: never, Try: never, SlowRequest: never, Links: 1}, Layout: w.store.Layout,

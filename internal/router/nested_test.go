@@ -69,8 +69,8 @@ func TestAFailedReservationLeavesNoDoubt(t *testing.T) {
 	}
 }
 
-// The fake nodes name one missing token at a time, as those before protocol 8 do.
-func TestAnOlderLeaderGetsAllTokens(t *testing.T) {
+// The fake nodes name one missing token at a time.
+func TestALeaderThatNamesOneTokenAtATimeGetsAll(t *testing.T) {
 	r := newUniqueRig(t, ample)
 	op := r.withLogins(r.ada)
 	op.Message.Op = wire.Replace

@@ -4,18 +4,15 @@ import (
 	"bufio"
 	"bytes"
 	"net/url"
-	"reflect"
 	"slices"
 	"testing"
 
 	"tandem/internal/api"
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
 )
 
-// A node either gets all conditions of a search, or is too old to be sent it.
 func TestNoProtocolDropsAParameter(t *testing.T) {
 	t.Parallel()
 	examples := map[api.ParameterKind]string{api.IndexedValue: "7", api.Words: "ada", api.AttributeValue: "pro",
@@ -35,41 +32,73 @@ func TestNoProtocolDropsAParameter(t *testing.T) {
 				t.Fatalf("got %d terms, want 2; add a case for the parameter's kind to api.parseSearch", got)
 			}
 
-			j := NewJob(&q, Caller{})
-			j.unsuitable = []Source{FromIndex}
-			j.plan = planQuery(&j, new(findRequirements(&j, nil)))
-			m := scanFrame(&j, &j.plan.rest)
-
-			for version := searchVersion(m); version <= wire.Most; version++ {
-				if got := termsAtNode(t, m, version); !slices.Equal(got, q.Search.Terms) {
-					t.Errorf("protocol %d: a node tests %v, want %v; leave the frozen wire.Query as it is, and "+
-						"send the condition as a term", version, got, q.Search.Terms)
+			for version := uint64(wire.Least); version <= wire.Most; version++ {
+				if got := scanFrame(t, &q, version).Selection.Terms; !slices.Equal(got, q.Search.Terms) {
+					t.Errorf("protocol %d: a node tests %v, want %v", version, got, q.Search.Terms)
 				}
 			}
 		})
 	}
 }
 
-func TestParametersOfProtocol5StillReachItsNodes(t *testing.T) {
+// The frame of the oldest protocol has further fields for some conditions, which stay empty. Its nodes also compare an
+// array as a whole, unless the operator is Has.
+func TestNodesOfEveryProtocolSelectTheSameUsers(t *testing.T) {
 	t.Parallel()
-	q, _ := api.ParseListQuery(url.Values{"q": {"ada"}, "attributes.plan": {"pro"}, "created_after": {"2026-01-31"},
-		"created_before": {"2027-01-31"}, "updated_after": {"2026-01-31"}})
-	j := NewJob(&q, Caller{})
-
-	if got := searchVersion(scanFrame(&j, &q.Search)); got != capability.AttributeFrames {
-		t.Errorf("the search needs protocol %d, want %d", got, capability.AttributeFrames)
+	users := []shard.Record{
+		{ID: "a", Name: "Ada", Email: "a@x", Group: 1, Created: 1, Attributes: `{"tag":"red"}`},
+		{ID: "b", Name: "Bob", Email: "b@x", Group: 1, Created: 2e12, Attributes: `{"tag":["red","blue"]}`},
+		{ID: "c", Name: "Ada", Email: "c@x", Group: 2, Created: 2e12, Attributes: `{"tag":"blue"}`},
 	}
-	if got := reflect.TypeFor[wire.Query]().NumField(); got != 5 {
-		t.Errorf("wire.Query has %d fields, but its codec is frozen at 5; add a row to api.Parameters instead", got)
+
+	for _, c := range []struct {
+		parameters url.Values
+		want       string
+	}{
+		{url.Values{"q": {"ada"}}, "ac"},
+		{url.Values{"q": {"ada"}, "group": {"1"}}, "a"},
+		{url.Values{"q": {"ada"}, "email": {"c@x"}}, "c"},
+		{url.Values{"group": {"1"}, "order_by": {"name"}}, "ab"},
+		{url.Values{"created_after": {"2026-01-31"}}, "bc"},
+		{url.Values{"attributes.tag": {"blue"}}, "bc"},
+		{url.Values{"filter": {`attributes.tag = "red"`}}, "ab"},
+		{url.Values{"filter": {`attributes.tag != "red"`}}, "c"},
+	} {
+		q, bad := api.ParseListQuery(c.parameters)
+		if bad != nil {
+			t.Fatalf("%v: %v", c.parameters, bad)
+		}
+
+		for version := uint64(wire.Least); version <= wire.Most; version++ {
+			matcher := search.NewMatcher((*search.Query)(scanFrame(t, &q, version).Selection))
+			search.AdaptTo(matcher, version)
+
+			var got string
+			for _, user := range users {
+				if search.Matches(matcher, &user) {
+					got += user.ID
+				}
+			}
+			if got != c.want {
+				t.Errorf("%v in protocol %d: got the users %q, want %q", c.parameters, version, got, c.want)
+			}
+		}
 	}
 }
 
-// scanFrame returns a job's frame for one shard.
-func scanFrame(j *Job, q *search.Query) *wire.Message {
-	m := &wire.Message{Kind: wire.Search, Selection: (*wire.Selection)(q)}
-	fitToOneShard(j, m, 1)
+// scanFrame returns the first frame of a query's scan, as a node of a protocol version decodes it.
+func scanFrame(t *testing.T, q *api.ListQuery, version uint64) *wire.Message {
+	t.Helper()
+	j := NewJob(q, Caller{})
+	j.unsuitable = []Source{FromIndex}
+	j.plan = planQuery(&j, new(findRequirements(&j, nil)))
+	startScan(shard.Layout{Nodes: 1, Shards: 1}, &j)
 
-	return m
+	link := newLink("db-0", never, nil)
+	link.version.Store(&version)
+	frames := planScan(&j, &ViewSet{Nodes: []Node{{Links: []*Link{link}}}}, []int{0}, false)
+
+	return asReceived(t, frames[0].message, version)
 }
 
 // asReceived returns a message as a node decodes it in a protocol version.
@@ -87,16 +116,4 @@ func asReceived(t *testing.T, sent *wire.Message, version uint64) *wire.Message 
 	}
 
 	return &m
-}
-
-// termsAtNode returns the terms that a node tests after it has received a search in a protocol version.
-func termsAtNode(t *testing.T, sent *wire.Message, version uint64) []search.Term {
-	t.Helper()
-	m := asReceived(t, sent, version)
-	if m.Selection != nil {
-		return m.Selection.Terms
-	}
-	filter := shard.Filter{Fields: m.Fields, Email: m.Record.Email, Group: m.Record.Group}
-
-	return search.Compile(filter, (*search.SimpleQuery)(m.Query), nil)
 }

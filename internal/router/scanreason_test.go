@@ -57,7 +57,6 @@ func TestAScanSaysWhy(t *testing.T) {
 
 		{"filter=name=SECRET", "name", ErrBackfilling, "index_not_ready: its index is still being built"},
 		{"filter=name=SECRET", "name", ErrNoIndex, "index_not_ready: a node does not have"},
-		{"filter=name=SECRET", "name", ErrNoSearch, "index_not_ready: a node needs an upgrade"},
 		{"order_by=attributes.a", full, errUnranked, "missing_values: the list has reached the users without a value " +
 			"in attributes.a, or with an array or object there; the condition attributes.a:* leaves out those who lack it"},
 

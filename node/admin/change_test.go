@@ -7,12 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/shard/views"
-	"tandem/wire/textapi"
 )
 
 func TestCommandsOutlastAnElection(t *testing.T) {
@@ -43,35 +41,12 @@ func TestCommandsOutlastAnElection(t *testing.T) {
 	}
 }
 
-func TestFieldIndexesNeedProtocol9(t *testing.T) {
-	state := &views.State{Version: capability.FieldIndexes - 1, IndexRevision: 2}
-
-	for create, want := range map[bool]textapi.IndexResult{
-		true:  {Code: textapi.Refused, Error: noFieldIndexesYet},
-		false: {Revision: 2},
-	} {
-		entry, result := stepIndex(state, state, "name", create)
-		if entry != nil {
-			t.Errorf("create %v: got a Raft entry, which an older node cannot apply", create)
+func TestEveryKindOfIndexIsProposed(t *testing.T) {
+	state := &views.State{Version: shard.OldestVersion, IndexRevision: 2}
+	for _, name := range []string{"group", "name", "attributes.a.b"} {
+		if entry, result := stepIndex(state, state, name, toCreate); entry == nil || result != nil {
+			t.Errorf("%s: got the entry %x and the result %+v, want only a Raft entry", name, entry, result)
 		}
-		if result == nil || *result != want {
-			t.Errorf("create %v: got %+v, want %+v", create, result, want)
-		}
-	}
-	if entry, result := stepIndex(state, state, "group", true); entry == nil {
-		t.Errorf("group: got %+v, want a Raft entry", result)
-	}
-}
-
-func TestNestedIndexesNeedProtocol10(t *testing.T) {
-	state := &views.State{Version: capability.NestedIndexes - 1, IndexRevision: 2}
-	if entry, result := stepIndex(state, state, "attributes.a.b", true); entry != nil || result.Error != noNestedIndexesYet {
-		t.Errorf("before the activation: got the entry %x and the result %+v, want a refusal", entry, result)
-	}
-
-	state.Version++
-	if entry, result := stepIndex(state, state, "attributes.a.b", true); entry == nil {
-		t.Errorf("after it: got %+v, want a Raft entry", result)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"sync"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/internal/proc"
 	"tandem/node/config"
 	"tandem/shard"
@@ -80,7 +79,7 @@ func TestOnlyANodeOfAKnownClusterSharesItsRoster(t *testing.T) {
 		{shard.RoleNode, 1, 5, 3},
 		{shard.RoleNode, 1, 0, 3}, // it predates the previous peer
 	} {
-		theirs := &shard.Greeting{Most: capability.RecoveryGreeting, Role: c.role, Recovered: c.recovered,
+		theirs := &shard.Greeting{Role: c.role, Recovered: c.recovered,
 			Incarnation: [16]byte{c.incarnation}, Roster: shard.Roster{Revision: uint64(i + 1)}}
 		if SharesRoster(node, m, theirs) {
 			AdoptRoster(m, theirs.Roster)

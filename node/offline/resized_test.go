@@ -46,7 +46,7 @@ func TestDiscardOnANodeThatJoinedLater(t *testing.T) {
 func TestResizedDirectoryNeedsNoMigration(t *testing.T) {
 	var out strings.Builder
 	err := migrateDirectory(Migrate{Data: resizedDirectory(t)}, &out)
-	if err != nil || !strings.Contains(out.String(), "already has format 6") {
+	if err != nil || !strings.Contains(out.String(), "needs no migration") {
 		t.Errorf("got %q, error %v; want nothing to do", &out, err)
 	}
 }

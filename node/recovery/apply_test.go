@@ -59,7 +59,7 @@ func fillStore(t *testing.T, db store.DB, dir string, saved []views.SavedEntry, 
 
 // In this cluster, db-4 is replacing db-1. The directory of db-0 was copied before the replacement began, and that of
 // db-4 after shard 0 had moved.
-func TestRecoverDirectoriesOfBothFormats(t *testing.T) {
+func TestRecoverDirectoriesWithAndWithoutASlot(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir()}
 	old, _, oldMember := newStore(t, dirs[0], 0, "db-0,db-1,db-2,db-3")
 	added, identity, addedMember := newStore(t, dirs[1], 4, "")
@@ -115,19 +115,19 @@ func TestRecoverDirectoriesOfBothFormats(t *testing.T) {
 	}
 }
 
-// The directory of db-0 was copied before the first index, and that of db-1 after it.
+// The directory of db-0 was copied in the oldest format and before the first index, and that of db-1 after it.
 func TestRecoveryKeepsTheIndexesAndTheirFormat(t *testing.T) {
-	recoversIndexes(t, index.Fields{}, store.ExtendedFormat)
-	recoversIndexes(t, index.Fields{shard.NumIndexes + 3: "attributes.org"}, store.FieldIndexFormat)
-	recoversIndexes(t, index.Fields{shard.NumIndexes: "attributes.address.city"}, store.SparseIndexFormat)
+	recoversIndexes(t, index.Fields{})
+	recoversIndexes(t, index.Fields{shard.NumIndexes + 3: "attributes.org"})
+	recoversIndexes(t, index.Fields{shard.NumIndexes: "attributes.address.city"})
 }
 
-func recoversIndexes(t *testing.T, fields index.Fields, format int) {
+func recoversIndexes(t *testing.T, fields index.Fields) {
 	dirs := []string{t.TempDir(), t.TempDir()}
-	before, _, first := newStore(t, dirs[0], 0, "db-0,db-1,db-2,db-3")
-	after, identity, second := newStore(t, dirs[1], 1, "db-0,db-1,db-2,db-3")
-	_, err := store.Extend(after, identity, store.ExtendedFormat)
-	must(t, err)
+	before, identity, first := newStore(t, dirs[0], 0, "db-0,db-1,db-2,db-3")
+	after, _, second := newStore(t, dirs[1], 1, "db-0,db-1,db-2,db-3")
+	identity.Format = store.OldestFormat
+	must(t, store.WriteIdentity(before, identity))
 
 	members := []uint64{first, second, memberOf(2), memberOf(3)}
 	initial := views.InitialEntries(founders, members)
@@ -155,7 +155,7 @@ func recoversIndexes(t *testing.T, fields index.Fields, format int) {
 		if got := views.EnabledIndexes(&f.State); got != views.EnabledIndexes(&known) {
 			t.Errorf("%s: got the indexes %+v", f.Identity.Node, got)
 		}
-		if f.Identity.Format != format || f.Identity.Slot != nil || isResized(f) {
+		if f.Identity.Format != store.Format || f.Identity.Slot != nil || isResized(f) {
 			t.Errorf("%s: got the identity %+v", f.Identity.Node, f.Identity)
 		}
 	}

@@ -85,7 +85,7 @@ func copyOf(state views.State, node int) Found {
 		Identity: store.Identity{Format: store.Format, Node: nameOf(node), Ring: "db-0,db-1,db-2,db-3"}}
 	f.ColdStore = shard.ColdStore{Name: f.Dir, Node: node, Joined: true, Replicas: map[int]shard.ColdReplica{}}
 	if state.Topology.Revision > 0 {
-		f.Identity.Format, f.Identity.Slot = store.ExtendedFormat, &node
+		f.Identity.Slot = &node
 	}
 	if node >= founders.Nodes {
 		f.Identity.Ring, f.Layout.Nodes = "", 1

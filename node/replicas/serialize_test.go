@@ -126,26 +126,21 @@ func TestASnapshotArrivesIndexed(t *testing.T) {
 	}
 }
 
-func TestAnEmptiedReplicaIsSparseOnlyOnceTheFormatAllowsIt(t *testing.T) {
+func TestAnEmptiedReplicaKeepsItsSparseIndexes(t *testing.T) {
 	enabled := index.Enable(0, index.Fields{shard.NumIndexes: "attributes.tags", "name"})
 	enabled.Sparse = index.Bit(shard.NumIndexes)
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	l := &loop{node: &wiring.Node, wiring: Wire(wiring)}
 	r := &Replica{db: wiring.DB, enabled: &enabled}
 
-	expect := func(when string, ready, sparse index.Set) {
-		serializeWipe(l, r, &replica.Effect{}, nil)
-		wiped := r.indexes
-		serializeStage(l, r, nil, nil)
-		serializeSwap(l, r, &replica.Effect{LSN: 9}, nil)
+	serializeWipe(l, r, &replica.Effect{}, nil)
+	wiped := r.indexes
+	serializeStage(l, r, nil, nil)
+	serializeSwap(l, r, &replica.Effect{LSN: 9}, nil)
 
-		for how, got := range map[string]index.State{"wiped": wiped, "swapped": r.indexes} {
-			if got.Ready != ready || got.Sparse != sparse {
-				t.Errorf("%s %s: got %+v, want %b ready and %b sparse", how, when, got, ready, sparse)
-			}
+	for how, got := range map[string]index.State{"wiped": wiped, "swapped": r.indexes} {
+		if got.Ready != enabled.Set || got.Sparse != enabled.Sparse {
+			t.Errorf("%s: got %+v, want %b ready and %b sparse", how, got, enabled.Set, enabled.Sparse)
 		}
 	}
-	expect("in an earlier format", enabled.Set&^enabled.Sparse, 0)
-	close(wiring.MayBeSparse)
-	expect("in the new format", enabled.Set, enabled.Sparse)
 }

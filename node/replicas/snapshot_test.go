@@ -4,7 +4,6 @@ import (
 	"sync"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
@@ -19,7 +18,7 @@ import (
 func TestANodeStagesOneSnapshotAtATime(t *testing.T) {
 	const shards = 4
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
-	w.Cluster.State.Store(&views.State{Version: capability.StagedSnapshots})
+	w.Cluster.State.Store(&views.State{Version: wire.Least})
 	leader := &bus.Conn{Codec: wire.NewCodec(), Out: make(chan bus.Responses, 1<<10)}
 
 	loops := &bus.Replicas{Loops: make([]*bus.ReplicaLoop, shards)}
@@ -32,7 +31,7 @@ func TestANodeStagesOneSnapshotAtATime(t *testing.T) {
 		r := New(state, w.DB, store.Meta{}, index.Built{})
 		go Run(&w.Node, loops, Wire(w), Share{loops.Loops[s], []Replica{r}})
 	}
-	go RunSnapshotStarts(loops, w.SnapshotStarts, w.MayStage)
+	go RunSnapshotStarts(loops, w.SnapshotStarts)
 
 	begin := func(room int64, all ...int) (staged []int) {
 		var senders sync.WaitGroup
@@ -52,11 +51,6 @@ func TestANodeStagesOneSnapshotAtATime(t *testing.T) {
 		}
 		return staged
 	}
-
-	if staged := begin(1, 0); staged != nil {
-		t.Fatalf("shards %v are staged before the store's format allows it", staged)
-	}
-	close(w.MayStage)
 
 	for range 50 {
 		staged := begin(1, 0, 1, 2, 3)

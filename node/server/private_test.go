@@ -7,17 +7,14 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/wire"
 )
 
 func TestPrivateKeysTravelAheadOfUsers(t *testing.T) {
-	for version, want := range map[uint64][]wire.Kind{
-		capability.PrivateAttributes:     {wire.Welcome, wire.Private, wire.Private, wire.Outcome},
-		capability.PrivateAttributes - 1: {wire.Welcome},
-	} {
+	want := []wire.Kind{wire.Welcome, wire.Private, wire.Private, wire.Outcome}
+	for version := uint64(wire.Least); version <= wire.Most; version++ {
 		private := new(atomic.Pointer[shard.Private])
 		private.Store(&shard.Private{Revision: 1})
 		node := &bus.Node{Private: bus.ReadOnly(private)}

@@ -18,6 +18,7 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
+	"tandem/wire"
 )
 
 // TestViewServicesAgree runs three view services on real disks. They bootstrap, elect a leader, commit decisions and
@@ -47,11 +48,16 @@ func TestViewServicesAgree(t *testing.T) {
 		}()
 	}
 	for i := range wirings {
-		heard[0] <- peerHandshake{i, shard.Greeting{Member: members[i]}}
+		heard[0] <- peerHandshake{i, shard.Greeting{Member: members[i], Most: wire.Most}}
 	}
 	saved := <-founded
+	founder, err := views.Load(processOf(&wirings[0].Node), l, views.DefaultTiming, saved, host.Clock())
+	if err != nil {
+		t.Fatal(err)
+	}
 	for i := 1; i < 3; i++ {
-		heard[i] <- peerHandshake{0, shard.Greeting{Member: members[0], Founders: members}}
+		heard[i] <- peerHandshake{0, shard.Greeting{Member: members[0], Founders: members,
+			Incarnation: founder.State.Incarnation}}
 		if again := <-founded; !reflect.DeepEqual(again, saved) {
 			t.Fatal("two nodes bootstrapped with different states")
 		}
@@ -62,7 +68,7 @@ func TestViewServicesAgree(t *testing.T) {
 			t.Fatal(err)
 		}
 		c, err := views.Load(views.Process{Member: member, Start: views.Start{Number: 1, Nonce: member},
-			Least: views.InitialVersion, Most: views.InitialVersion, Rules: views.EntryRules}, l, views.DefaultTiming,
+			Least: wire.Least, Most: wire.Most, Rules: views.EntryRules}, l, views.DefaultTiming,
 			saved, host.Clock())
 		if err != nil {
 			t.Fatal(err)
@@ -146,7 +152,7 @@ func TestViewServicesAgree(t *testing.T) {
 			t.Fatal(err)
 		}
 		c, err := views.Load(views.Process{Member: members[i], Start: views.Start{Number: 2},
-			Least: views.InitialVersion, Most: views.InitialVersion, Rules: views.EntryRules}, l, views.DefaultTiming,
+			Least: wire.Least, Most: wire.Most, Rules: views.EntryRules}, l, views.DefaultTiming,
 			stored, host.Clock())
 		if err != nil {
 			t.Fatal(err)
@@ -173,7 +179,8 @@ func TestAStoreNamesItsClusterBeforeItIsLoaded(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), l, 2)
 	wiring.Cluster.Origin.Store(&bus.Origin{Known: make(chan struct{})})
 	wiring.Member = newMember(2)
-	entries := views.FoundingEntries(l, views.Bootstrap{Members: []uint64{newMember(0), newMember(1), wiring.Member}})
+	members := []uint64{newMember(0), newMember(1), wiring.Member}
+	entries := views.FoundingEntries(l, views.Bootstrap{Members: members, Version: wire.Least})
 	part := store.RaftPart(store.RaftFamilyID(wiring.DB), entries, nil)
 	if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, []store.Part{part})); err != nil {
 		t.Fatal(err)
@@ -185,6 +192,27 @@ func TestAStoreNamesItsClusterBeforeItIsLoaded(t *testing.T) {
 	greetings := []shard.Greeting{1: {Member: newMember(1)}, 2: bus.Handshake(&wiring.Node)}
 	if got := views.DecideBootstrap(l, newMember(0), greetings); !got.Join {
 		t.Errorf("an empty node 0 decides %+v, want it to join", got)
+	}
+}
+
+func TestTheStoreOfAnOldClusterLoadsOnlyOnceMigrated(t *testing.T) {
+	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+	members := []uint64{shard.MemberID(0, uuid.New()), shard.MemberID(1, uuid.New()), shard.MemberID(2, uuid.New())}
+	wiring.Member = members[0]
+	entries := views.FoundingEntries(wiring.Layout, views.Bootstrap{Members: members, Version: wire.Least - 1})
+	part := store.RaftPart(store.RaftFamilyID(wiring.DB), entries, nil)
+	if err := store.WriteBatch(wiring.DB, store.JoinParts(nil, []store.Part{part})); err != nil {
+		t.Fatal(err)
+	}
+
+	wiring.Identity.Format = store.Format
+	if _, err := loadRaft(wiring); !errors.Is(err, store.ErrUnmigrated) || ExitCode(err) != ExitIncompatible {
+		t.Errorf("before the migration: got %v, want ErrUnmigrated and the exit code %d", err, ExitIncompatible)
+	}
+
+	wiring.Identity.Format = store.NewestFormat
+	if saved, err := loadRaft(wiring); err != nil || len(saved) != len(entries) {
+		t.Errorf("after it: got %d entries and the error %v, want all %d", len(saved), err, len(entries))
 	}
 }
 

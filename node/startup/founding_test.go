@@ -37,14 +37,12 @@ func TestARestartResumesTheFounding(t *testing.T) {
 	}
 
 	node, service := &loaded.Wiring.Node, loaded.Wiring.Views.Initial
-	if service.FirstVersion != wire.Most || !slices.Equal(service.FirstIndexes, []string{"group"}) ||
-		!slices.Equal(node.FirstUnique, []string{"email"}) {
-		t.Errorf("got version %d, indexes %v and constraints %v; want those of the first start", service.FirstVersion,
-			service.FirstIndexes, node.FirstUnique)
+	if !slices.Equal(service.FirstIndexes, []string{"group"}) || !slices.Equal(node.FirstUnique, []string{"email"}) {
+		t.Errorf("got indexes %v and constraints %v; want those of the first start", service.FirstIndexes, node.FirstUnique)
 	}
 
-	if node.FirstVersion != service.FirstVersion || node.FirstIndexes != shard.IndexBit(shard.GroupIndex) {
-		t.Error("the node would deny the attributes and indexes that the cluster is about to get")
+	if node.FirstIndexes != shard.IndexBit(shard.GroupIndex) {
+		t.Error("the node would deny the indexes that the cluster is about to get")
 	}
 	if bus.IsFounding(node, &service.State) {
 		t.Error("the node acts on a state that may be outdated")

@@ -179,7 +179,7 @@ func TestGoldenLogNote(t *testing.T) {
 
 func TestGoldenIdentity(t *testing.T) {
 	want := Identity{
-		Format:  Format,
+		Format:  OldestFormat,
 		Cluster: "tandem",
 		Node:    "db-0",
 		Ring:    "db-0,db-1,db-2",

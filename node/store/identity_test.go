@@ -139,7 +139,7 @@ func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 	}
 
 	// A directory of another format is rejected unchanged.
-	for format, says := range map[int]string{Format - 1: "no longer reads", NewestFormat + 1: "too old to read"} {
+	for format, says := range map[int]string{OldestFormat - 1: "does not read", NewestFormat + 1: "too old to read"} {
 		other := first
 		other.Format = format
 		value, err := json.Marshal(other)
@@ -165,6 +165,26 @@ func TestDirectoryOfAnotherNodeIsRejected(t *testing.T) {
 		if _, err := Claim(db, other); err == nil || !strings.Contains(err.Error(),
 			"was created for node db-0 in the ring db-0,db-1,db-2 (") {
 			t.Errorf("claim as %+v: got %v, want an error that names the stored identity", other, err)
+		}
+	}
+}
+
+func TestDirectoryOfAnEarlierFormatIsClaimedAsItIs(t *testing.T) {
+	db, err := openForTest(Options{Data: t.TempDir(), Shards: 24, CacheMB: 8})
+	mustDo(t, err)
+	defer Close(db)
+
+	mine := Identity{Format: Format, Cluster: "test", Node: "db-0", Ring: "db-0,db-1,db-2", Shards: 24}
+	stored, err := Claim(db, mine)
+	mustDo(t, err)
+
+	for stored.Format = OldestFormat; stored.Format <= NewestFormat; stored.Format++ {
+		mustDo(t, WriteIdentity(db, stored))
+		if got, err := Claim(db, mine); err != nil || got != stored {
+			t.Errorf("got %+v, error %v; want %+v", got, err, stored)
+		}
+		if got, err := Extend(db, stored, Format); err != nil || got.Format != max(stored.Format, Format) {
+			t.Errorf("format %d extended to %d: got %d, error %v", stored.Format, Format, got.Format, err)
 		}
 	}
 }
@@ -197,8 +217,8 @@ func TestResizedDirectoryKeepsItsSlotAndIgnoresTheRing(t *testing.T) {
 	mustDo(t, err)
 	Close(db)
 
-	if format, err := CheckFormat(c.Data); format != ExtendedFormat || err != nil {
-		t.Fatalf("got format %d, error %v; want %d", format, err, ExtendedFormat)
+	if format, err := CheckFormat(c.Data); format != Format || err != nil {
+		t.Fatalf("got format %d, error %v; want %d", format, err, Format)
 	}
 	db, err = openForTest(c)
 	mustDo(t, err)
@@ -219,7 +239,7 @@ func TestResizedDirectoryKeepsItsSlotAndIgnoresTheRing(t *testing.T) {
 		}
 	}
 
-	for _, malformed := range []string{`{"format":5,"slot":1}`, `{"format":6,"slot":64}`} {
+	for _, malformed := range []string{`{"format":6,"slot":-1}`, `{"format":6,"slot":64}`} {
 		mustDo(t, PutLocal(db, identityKey, []byte(malformed)))
 		if _, err := Claim(db, mine); !errors.Is(err, ErrDataDir) || !strings.Contains(err.Error(), "may have a slot") {
 			t.Errorf("identity %s: got %v, want an error about the slot", malformed, err)
@@ -227,8 +247,7 @@ func TestResizedDirectoryKeepsItsSlotAndIgnoresTheRing(t *testing.T) {
 	}
 }
 
-// Enabling an index converts a directory to ExtendedFormat without a slot, so the node's number still comes from the
-// ring.
+// Raising a directory's format gives it no slot, so the node's number still comes from the ring.
 func TestExtendedDirectoryStillComparesItsRing(t *testing.T) {
 	db, err := openForTest(Options{Data: t.TempDir(), Shards: 24, CacheMB: 8})
 	mustDo(t, err)
@@ -237,11 +256,11 @@ func TestExtendedDirectoryStillComparesItsRing(t *testing.T) {
 	mine := Identity{Format: Format, Cluster: "test", Node: "db-1", Ring: "db-0,db-1,db-2", Shards: 24}
 	first, err := Claim(db, mine)
 	mustDo(t, err)
-	_, err = Extend(db, first, ExtendedFormat)
+	_, err = Extend(db, first, NewestFormat)
 	mustDo(t, err)
 
-	if got, err := Claim(db, mine); err != nil || got.Format != ExtendedFormat || got.Slot != nil || NodeNumber(got) != 1 {
-		t.Errorf("got %+v, error %v; want node 1 in format %d without a slot", got, err, ExtendedFormat)
+	if got, err := Claim(db, mine); err != nil || got.Format != NewestFormat || got.Slot != nil || NodeNumber(got) != 1 {
+		t.Errorf("got %+v, error %v; want node 1 in format %d without a slot", got, err, NewestFormat)
 	}
 
 	mine.Ring = "db-1,db-0,db-2"
