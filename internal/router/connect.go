@@ -118,7 +118,7 @@ func currentGreeting(router *Router) shard.Greeting {
 
 // newSession returns the session of a connection whose handshake has succeeded.
 func newSession(c *peer.Conn) session {
-	s := session{
+	return session{
 		conn:        c.Raw,
 		in:          c.In,
 		codec:       c.Codec.WithBuffers(),
@@ -130,7 +130,6 @@ func newSession(c *peer.Conn) session {
 		largePass:   make(chan struct{}),
 		ended:       make(chan struct{}),
 	}
-	return s
 }
 
 // dialTimeout returns the timeout for each step of a link's next dial, without slack. A node may be silent in a

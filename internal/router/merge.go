@@ -56,22 +56,13 @@ func advanceScan(progress *scan, got endedExchange) (users []wire.Record, failed
 			return users, i, fmt.Errorf("%s did not return the requested search results", node)
 		}
 
-		// A response says how far it got by an id in After, and by a rank. But if a single shard was searched in the
-		// query's order, the rank is in After, and there is no id.
-		after := string(hits.After)
-		above := string(hits.Rank)
-		if m.Set == nil && m.Selection != nil && search.IsRanked((*search.Query)(m.Selection)) {
-			above = after
-			after = ""
-		}
-
-		// The node has stopped in hits.Shard, and has finished the frame's earlier shards.
+		// The node has stopped in hits.Shard, at an id and a rank, and has finished the frame's earlier shards.
 		for _, s := range shardsOf(m) {
 			rest := &progress.shards[s]
-			rest.above = max(rest.above, above)
+			rest.above = max(rest.above, string(hits.Rank))
 			rest.done = !hits.More || s < hits.Shard
 		}
-		progress.shards[hits.Shard].after = cmp.Or(after, progress.shards[hits.Shard].after)
+		progress.shards[hits.Shard].after = cmp.Or(string(hits.After), progress.shards[hits.Shard].after)
 		progress.count += hits.Users
 		progress.wasted += hits.Wasted
 

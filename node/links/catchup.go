@@ -79,7 +79,7 @@ func RunCatchUp(node *bus.Node, loops *bus.Replicas, wiring *CatchUpWiring, peer
 		// It consists of the users, then the event log, and then the closing frames.
 		users := readUsers(snap, request)
 		var events []shard.Entry
-		if len(users) == 0 && mayHaveEvents(snap, request) {
+		if len(users) == 0 && mayHaveEvents(snap) {
 			events, snap.err = store.ReadEvents(*snap.scan, snap.lastEvent, snap.cursor.Last, maxChunkEvents,
 				request.MaxBytes)
 		}

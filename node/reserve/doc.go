@@ -1,4 +1,4 @@
 // Package reserve runs the jobs of package unique on a node: it checks new constraints by walking the users of the
-// shards that the node leads, sweeps stale reservations, and writes for gateways that cannot reserve values themselves.
-// Requests for other nodes' shards go through the relay of the link to their leader.
+// shards that the node leads, and sweeps stale reservations. Requests for other nodes' shards go through the relay of
+// the link to their leader.
 package reserve

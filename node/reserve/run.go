@@ -19,43 +19,29 @@ const (
 	retryPause = 20 * time.Millisecond // before a refused request is repeated
 )
 
-// Run runs a job to its result. change is the caller's write, for a job that has one. A refusal of that write is the
-// result, and Unavailable leaves open whether it is applied. Other rounds are repeated until the deadline, after
-// which the result is Busy.
-func Run(wiring *Wiring, job unique.Job, change *shard.Change, deadline int64) unique.Next {
+// run runs a job of a walk or a sweep to its result. A refused round is repeated until the deadline, after which the
+// result is Busy.
+func run(wiring *Wiring, job unique.Job, deadline int64) unique.Next {
 	state := wiring.State.Load()
 	job, next := unique.Step(job, unique.Known{Constraints: &state.Constraints, Views: state.Views}, nil)
 
 	for next.Kind != 0 {
 		time.Sleep(time.Duration(next.Pause))
 
-		wait := time.Duration(deadline - host.Clock())
-		if next.Kind == unique.WriteUser {
-			// The job has filled in only what its reservations grant. The rest of the request is the caller's write.
-			request := &next.Requests[0]
-			write := *change
-			write.Revision = request.Change.Revision
-			write.Tokens = request.Change.Tokens
-			request.Change = write
-			wait = time.Duration(replica.WaitFor)
-		}
 		events := make([]*replica.Event, len(next.Requests))
 		for i, r := range next.Requests {
 			events[i] = &replica.Event{Kind: replica.WriteAsked, Shard: r.Shard, Change: r.Change, Deadline: deadline}
 		}
 
 		began := host.Clock()
-		replies := ask(wiring, wait, events...)
+		replies := ask(wiring, time.Duration(deadline-began), events...)
 		reply := replies[len(replies)-1]
 		state = wiring.State.Load()
 		known := unique.Known{Constraints: &state.Constraints, Views: state.Views, Took: host.Clock() - began}
 
-		switch {
-		case reply.Refusal != 0 && next.Kind == unique.WriteUser:
-			return unique.Next{Reply: reply}
-		case reply.Refusal == 0:
+		if reply.Refusal == 0 {
 			job, next = unique.Step(job, known, replies)
-		default: // repeat the same requests
+		} else { // repeat the same requests
 			next.Pause = int64(retryPause)
 		}
 
@@ -113,7 +99,7 @@ func runAll(wiring *Wiring, jobs []unique.Job) ([]unique.Next, error) {
 	pending := make([]chan unique.Next, len(jobs))
 	for i, job := range jobs {
 		pending[i] = make(chan unique.Next, 1)
-		go func() { pending[i] <- Run(wiring, job, nil, began+int64(jobTimeout)) }()
+		go func() { pending[i] <- run(wiring, job, began+int64(jobTimeout)) }()
 	}
 
 	results := make([]unique.Next, len(jobs))

@@ -31,7 +31,7 @@
 //
 // # Values
 //
-// A user's array always begins with epoch, LSN, name, email and group. If the user was written under protocol 5, its
+// A user's array always begins with epoch, LSN, name, email and group. Unless an early release wrote the user, its
 // creation time and the ms from then to its last update follow, and then any attributes, as compact JSON. Events, a
 // witness's entries and stored request ids end in the same optional elements. Users without them stay readable, so an
 // upgrade rewrites none.

@@ -21,7 +21,7 @@ import (
 //
 // The time, the epoch and LSN at which the copy ends, its kind and its shard follow, as in
 // "dropped-20260102T150405.000Z-4.1207-leftover-shard-07". The name is the only record of these, so they survive any
-// damage to the files. Earlier releases wrote no end, and ignore it.
+// damage to the files. Earlier releases wrote no end.
 const droppedPrefix = "dropped-"
 
 // asideTags has the part of a dropped copy's name that records its kind. It is never modified.

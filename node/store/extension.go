@@ -9,9 +9,9 @@ import (
 	"tandem/shard"
 )
 
-// Users, events and log entries are stored as msgpack arrays. Each may end in an extension: the
-// user's creation time, the ms from then to its last update, and its attributes if it has any. The difference takes one
-// byte for a user that was never updated. A user without times and attributes, as early releases stored, has none.
+// Users, events and log entries are stored as msgpack arrays. Each may end in an extension: the user's creation time,
+// the ms from then to its last update, and its attributes if it has any. The difference takes one byte for a user that
+// was never updated. A user without times and attributes, as early releases stored, has none.
 
 const (
 	timeFields = 2

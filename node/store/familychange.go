@@ -14,7 +14,7 @@ import (
 // RocksDB's manifest, and makes the staged copy the shard's only column family. That is the atomic swap: whenever a
 // shard has two column families, the later one is incomplete.
 //
-// ChangeFamily creates, drops and swaps in staged copies. They need StagingFormat.
+// ChangeFamily creates, drops and swaps in staged copies.
 
 // droppedKey is the local key that stores the highest id of a dropped column family, in 4 bytes. It is written only
 // when the column family with the highest id is dropped.

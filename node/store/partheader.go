@@ -15,7 +15,7 @@ import (
 //	for each entry:     request id (16), result (1), wall time in Unix ms (8); from version 4, its Before (13)
 //	then for each one:  from version 5, its Replaced, with a varint length
 //
-// A part has the lowest version that can hold its entries, because earlier releases cannot read the higher ones.
+// A part has the lowest version that can hold its entries, which is also the shortest.
 const (
 	partHeaderVersion     = 3
 	indexedHeaderVersion  = 4 // an entry has a shard.Before: the user's email hash and group before the write

@@ -12,7 +12,7 @@ import (
 	"tandem/node/wal"
 )
 
-// PurgeKey is the local key of the PurgeRecord. Earlier releases ignore it.
+// PurgeKey is the local key of the PurgeRecord.
 const PurgeKey = "purge"
 
 // PurgeRecord is the state of purging that survives restarts. A purge removes deleted users from the node's files.

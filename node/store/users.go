@@ -70,8 +70,7 @@ func encodeValue(e *Encoder, user *shard.Record) []byte {
 // packedOwner begins the name of a reservation whose only owner has a UUID as its id. The UUID's 16 bytes follow.
 const packedOwner = "\xc4\x10" // msgpack's bin 8
 
-// encodeName encodes a record's name. Only a reservation's is packed, because earlier releases must be able to read
-// users.
+// encodeName encodes a record's name. Only a reservation's is packed.
 func encodeName(enc *msgpack.Encoder, r *shard.Record) error {
 	if shard.IsReservation(r.ID) {
 		if owner, err := uuid.Parse(r.Name); err == nil && owner.String() == r.Name {

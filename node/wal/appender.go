@@ -118,8 +118,7 @@ func forwardResults(results *os.File, dir string, done chan<- Appended) {
 }
 
 // Submit starts an Append, whose result arrives on a.Done. NextSegment must not be called before then. ahead is the
-// number of earlier batches that do not count as stored yet. It must be 0 unless the segment uses
-// direct I/O.
+// number of earlier batches that do not count as stored yet. It must be 0 unless the segment uses direct I/O.
 func Submit(a Appender, l Log, batch []byte, ahead int) (Log, error) {
 	l.buffer = format.AppendBatch(roomFor(l.buffer, BytesOf(batch)), l.note.LogID, l.segment, l.Sequence, ahead, batch)
 	request := C.append_request{
