@@ -262,7 +262,7 @@
 //	record                  [id name email group epoch lsn created updated attributes]. The times are Unix milliseconds,
 //	                        or 0 if unknown. attributes is a JSON object as a string, without white space or optional
 //	                        escapes, and empty if there are none. In an update it is a merge patch, which may be null
-//	query                   ["" 0 0 0 []]
+//	query                   [text createdafter createdbefore updatedafter attributes]; send ["" 0 0 0 []]
 //	selection               [order descending count above below terms]; terms is [field value op then else …], at most
 //	                        1024 groups. With an order, only ranks between above and below match. Package shard/search
 //	                        defines terms and ranks

@@ -49,21 +49,9 @@ func TestNodesChangeUnderTLS(t *testing.T) {
 		c.checkReplicas(users)
 	}
 
-	var old []net.Conn
-	for _, addr := range plan.Addrs {
-		old = append(old, c.dialAsVersion3(addr, certs, wire.Welcome))
-	}
-	if refusal := c.must(http.StatusConflict, "POST", "/admin/nodes", changeJSON(add)); !strings.Contains(refusal.body, "gateway") {
-		t.Errorf("got %s, want a refusal that names the old gateway", refusal.body)
-	}
-	for _, conn := range old {
-		conn.Close()
-	}
-
 	c.change(add) // db-3 is not running yet, so the operation waits for it
 	c.change(cluster.Change{Action: "cancel"})
 	verify("cancel", "db-0", "db-1", "db-2")
-	c.dialAsVersion3(plan.Addrs[0], certs, wire.Error)
 
 	join := cluster.JoinCommand(plan, "db-3", addr3, "db-0="+plan.Addrs[0])
 	c.processes = append(c.processes, c.launch("db-3", join))
@@ -172,32 +160,6 @@ func (c *testCluster) restartWith(i int, argv []string) {
 	if i == c.plan.Nodes {
 		c.await(i)
 	}
-}
-
-// dialAsVersion3 connects to a node with protocol version 3, as the gateway of an earlier release does. It checks the
-// kind of the node's response.
-func (c *testCluster) dialAsVersion3(addr, certs string, want wire.Kind) net.Conn {
-	c.t.Helper()
-	pair, err := tls.LoadX509KeyPair(filepath.Join(certs, "gateway", "tls.crt"), filepath.Join(certs, "gateway", "tls.key"))
-	succeed(c.t, err)
-	conn, err := tls.Dial("tcp", addr, &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true})
-	succeed(c.t, err)
-	c.t.Cleanup(func() { conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(patience))
-
-	codec, hello, got := wire.NewCodec().As(3), &wire.Message{Kind: wire.Hello, ID: 1, Greeting: c.greeting()}, &wire.Message{}
-	hello.Greeting.Most, hello.Greeting.Name = 3, "gateway"
-	if _, err = conn.Write(codec.AppendFrame(nil, hello)); err != nil {
-		c.t.Fatal(err)
-	}
-	body, err := wire.ReadFrame(bufio.NewReader(conn), nil)
-	if err == nil {
-		err = codec.Decode(got, body)
-	}
-	if err != nil || got.Kind != want || want == wire.Error && got.Code != wire.WrongVersion {
-		c.t.Fatalf("handshake in version 3: got kind %d with %q, %v; want kind %d", got.Kind, got.Text, err, want)
-	}
-	return conn
 }
 
 // TestBenchResizeReplacesADeadNode covers replacing a dead node, which "make upgrade" and TestNodesChangeUnderTLS do

@@ -40,8 +40,7 @@ var erasers = map[string]struct {
 	"shard/replica.adjustCopy":      {2, "the copy is empty, or the protocol cannot set it aside"},
 	"shard/replica.prepareSuffix":   {1, "the shard has no column family"},
 	"shard/replica.adjustSuffix":    {1, "suffixFate has asked shard.FateOf"},
-	"shard/replica.onSuffixDropDue": {1, "likewise, and the suffix has no writes or the protocol has no question"},
-	"shard/replica.endSnapshot":     {1, "the protocol cannot read a snapshot back"},
+	"shard/replica.onSuffixDropDue": {1, "likewise, and the suffix has no writes"},
 	"shard/replica.onSnapshotRead":  {1, "the files are those of a rejected snapshot"},
 }
 

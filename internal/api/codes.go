@@ -8,7 +8,6 @@ const (
 	CodeMalformed            = "malformed"
 	CodeInvalidParameter     = "invalid_parameter"
 	CodeNoIndex              = "no_index"
-	CodeNoSearch             = "no_search"
 	CodeScanRefused          = "scan_refused"
 	CodeUnauthenticated      = "unauthenticated"
 	CodeForbidden            = "forbidden"
@@ -49,7 +48,6 @@ var CodeStatuses = map[string]int{
 	CodeMalformed:            http.StatusBadRequest,
 	CodeInvalidParameter:     http.StatusBadRequest,
 	CodeNoIndex:              http.StatusBadRequest,
-	CodeNoSearch:             http.StatusBadRequest,
 	CodeScanRefused:          http.StatusBadRequest,
 	CodeUnauthenticated:      http.StatusUnauthorized,
 	CodeForbidden:            http.StatusForbidden,
