@@ -6,20 +6,20 @@ import (
 
 	"tandem/aggregator/fold"
 	"tandem/internal/api"
-	"tandem/wire"
+	"tandem/shard"
 )
 
 const suffixA = "-aaaaaaaa"
 
-var extended = wire.Record{ID: "a", Name: "n", Email: "e", Group: 1, Epoch: 1, LSN: 5, Created: 1, Updated: 1790000000120,
+var extended = shard.Record{ID: "a", Name: "n", Email: "e", Group: 1, Epoch: 1, LSN: 5, Created: 1, Updated: 1790000000120,
 	Attributes: `{"z":1.50,"big":12345678901234567890e-0,"a":{"text":"<é` + "\u2028" + `\"\u0000>","none":null}}`}
 
-func copyOf(user wire.Record) string {
+func copyOf(user shard.Record) string {
 	return string(api.AppendFeedUser(nil, api.OpCopy, 0, &user, 0, api.Include{TagSuffix: suffixA}))
 }
 
 // awaitUser waits until the aggregator serves the same bytes as a shard, with and without meta.
-func (r *rig) awaitUser(user wire.Record) {
+func (r *rig) awaitUser(user shard.Record) {
 	r.Helper()
 	for query, include := range map[string]api.Include{"": {}, "?include=meta": {Meta: true, TagSuffix: suffixA}} {
 		r.await(user.ID+query, `200 "1-5-aaaaaaaa" `+string(api.AppendUser(nil, &user, include))+"\n")
@@ -37,7 +37,7 @@ func withEachStore(t *testing.T, test func(*rig)) {
 }
 
 func TestAttributesAndTimesOutlastARestart(t *testing.T) {
-	undated := wire.Record{ID: "b", Epoch: 1, LSN: 5, Updated: 7}
+	undated := shard.Record{ID: "b", Epoch: 1, LSN: 5, Updated: 7}
 
 	withEachStore(t, func(r *rig) {
 		stop := r.start(connection{"", clusterA, copyOf(extended) + copyOf(undated) + checkpoint("t1"), true})

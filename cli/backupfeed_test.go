@@ -21,7 +21,6 @@ import (
 	"tandem/client/httpapi"
 	"tandem/internal/api"
 	"tandem/shard"
-	"tandem/wire"
 )
 
 const mockShards = 4
@@ -115,7 +114,7 @@ func (f *mockFeed) users(op string, second, from, to int, name string) string {
 func (f *mockFeed) line(op string, second int, id, name string) string {
 	f.lsn++
 	s, _ := shard.ShardOf(shard.Layout{Shards: f.shards}, id)
-	user := wire.Record{ID: id, Name: name, Email: id + "@example.org", Group: 7, Epoch: 1, LSN: f.lsn}
+	user := shard.Record{ID: id, Name: name, Email: id + "@example.org", Group: 7, Epoch: 1, LSN: f.lsn}
 	return string(api.AppendFeedUser(nil, op, s, &user, mockTime(second).UnixMilli(), api.Include{}))
 }
 

@@ -18,14 +18,13 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/internal/api"
 	"tandem/shard"
-	"tandem/wire"
 )
 
 func TestFilterFlags(t *testing.T) {
 	t.Setenv("TANDEM_GROUP", "99")
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "plus", Email: "a+b@example.org", Group: -1},
-		wire.Record{ID: "space", Email: "a b@example.org"})
+	r.store.Put(shard.Record{ID: "plus", Email: "a+b@example.org", Group: -1},
+		shard.Record{ID: "space", Email: "a b@example.org"})
 
 	if code, _, log := runUser(r.URL, "list", "--group=0"); code != command.Failed ||
 		!strings.Contains(log, "tandem index create group") {
@@ -129,7 +128,7 @@ func TestFiltersApplyToEveryPage(t *testing.T) {
 	r, file := newRig(t, ample, ample), filepath.Join(t.TempDir(), "users")
 	r.store.AddIndexes(shard.GroupIndex)
 	for i := range 2200 {
-		r.store.Put(wire.Record{ID: strconv.Itoa(i), Group: int64(i % 2)})
+		r.store.Put(shard.Record{ID: strconv.Itoa(i), Group: int64(i % 2)})
 	}
 
 	want := slices.DeleteFunc(userOutput[[]api.User](t, r.URL, "list"), func(u api.User) bool { return u.Group != 1 })
@@ -228,8 +227,8 @@ func TestNextPageWithoutACursorIsAnError(t *testing.T) {
 func TestGetByEmail(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "ada", Email: "a+b@example.org"}, wire.Record{ID: "x", Email: "twin@example.org"},
-		wire.Record{ID: "y", Email: "twin@example.org"})
+	r.store.Put(shard.Record{ID: "ada", Email: "a+b@example.org"}, shard.Record{ID: "x", Email: "twin@example.org"},
+		shard.Record{ID: "y", Email: "twin@example.org"})
 	get := func(code int, says, who string) string {
 		return expectRun(t, code, says, "user", "get", who, "--gateway", r.URL)
 	}

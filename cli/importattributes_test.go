@@ -11,6 +11,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/internal/api"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -26,8 +27,8 @@ func (r *rig) storedUser(id string) (user api.User) {
 func TestAttributesAndTimesSurviveExportAndImport(t *testing.T) {
 	t.Parallel()
 	from := newRig(t, ample, ample)
-	from.store.Put(wire.Record{ID: "old", Name: "=1"},
-		wire.Record{ID: "new", Email: "e", Attributes: `{"z":1.0,"a":null,"é":"=1"}`, Created: 1700000000123, Updated: 1700000000999})
+	from.store.Put(shard.Record{ID: "old", Name: "=1"},
+		shard.Record{ID: "new", Email: "e", Attributes: `{"z":1.0,"a":null,"é":"=1"}`, Created: 1700000000123, Updated: 1700000000999})
 
 	for _, name := range []string{"a.ndjson", "a.csv", "a.xlsx"} {
 		to, file, log := newRig(t, ample, ample), filepath.Join(t.TempDir(), name), bytes.Buffer{}
@@ -54,8 +55,8 @@ func TestAttributesAndTimesSurviveExportAndImport(t *testing.T) {
 func TestImportReplacesWholeUsers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "a", Attributes: `{"stray":1,"k":{"stray":1}}`, Created: 1000},
-		wire.Record{ID: "b", Attributes: `{"stray":1}`})
+	r.store.Put(shard.Record{ID: "a", Attributes: `{"stray":1,"k":{"stray":1}}`, Created: 1000},
+		shard.Record{ID: "b", Attributes: `{"stray":1}`})
 
 	text := "id;name;email;group;attributes\na;n;e;1;{\"k\":{\"v\":null}}\nb;n;e;1;\nc;n;e;1;\n"
 	if _, output, _ := r.runImport(text, "--on-conflict=replace"); !strings.Contains(output, "1 created, 2 changed") {
@@ -71,7 +72,7 @@ func TestATableReplacesOnlyTheAttributesThatItHas(t *testing.T) {
 	t.Parallel()
 	const stored, start = `{"role":"admin","home":{"city":"Oslo","zip":1}}`, "id,name,email,group"
 	r, editable := newRig(t, ample, ample), bytes.Buffer{}
-	r.store.Put(wire.Record{ID: "a", Name: "old", Email: "old", Group: 2, Attributes: stored, Created: 1000})
+	r.store.Put(shard.Record{ID: "a", Name: "old", Email: "old", Group: 2, Attributes: stored, Created: 1000})
 	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &editable, io.Discard)
 	base := editable.String()[strings.LastIndex(editable.String(), ","):]
 
@@ -106,7 +107,7 @@ func TestKeepCreatedNeverOverwrites(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
 	proxy, _ := r.lossyProxy("/api/user/batch")
-	r.store.Put(wire.Record{ID: "taken", Name: "n", Email: "e", Attributes: `{"k":"é"}`, Created: 1000})
+	r.store.Put(shard.Record{ID: "taken", Name: "n", Email: "e", Attributes: `{"k":"é"}`, Created: 1000})
 
 	line := `{"id":"ID","name":"n","email":"e","group":0,"attributes":{ "k": "\u00e9" },` +
 		`"meta":{"created":"2020-01-01T01:00:00+01:00"}}` + "\n"
@@ -130,7 +131,7 @@ func TestKeepCreatedNeverOverwrites(t *testing.T) {
 func TestImportSaysWhatToDo(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "a"})
+	r.store.Put(shard.Record{ID: "a"})
 	const plain, full = "id,name,email,group\na,n,e,1\n", "id,name,email,group,attributes\na,n,e,1,"
 
 	for text, want := range map[string]string{

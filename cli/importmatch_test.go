@@ -10,7 +10,6 @@ import (
 	"tandem/gateway/rest"
 	"tandem/internal/api"
 	"tandem/shard"
-	"tandem/wire"
 )
 
 func TestMatchByEmail(t *testing.T) {
@@ -20,8 +19,8 @@ func TestMatchByEmail(t *testing.T) {
 	for _, indexes := range [][]shard.Index{nil, {shard.EmailIndex}} {
 		r := newRig(t, ample, ample)
 		r.store.AddIndexes(indexes...)
-		r.store.Put(wire.Record{ID: "ines", Email: "ines@x"}, wire.Record{ID: "a", Email: "desk@x"},
-			wire.Record{ID: "b", Email: "Desk@x"})
+		r.store.Put(shard.Record{ID: "ines", Email: "ines@x"}, shard.Record{ID: "a", Email: "desk@x"},
+			shard.Record{ID: "b", Email: "Desk@x"})
 
 		r.expectImport(text, "--match=email --dry-run", "update ines", "1 to create, 2 to change, 0 unchanged, 3 rej")
 		r.expectImport(text, "--match=email --dry-run --on-conflict=skip", "1 to create, 0 to change, 2 unchanged")
@@ -84,7 +83,7 @@ func (r *rig) withUniqueFields(names ...string) string {
 func TestMatchSparesAUserThatHasJustLostTheValue(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "a", Email: "old@x"})
+	r.store.Put(shard.Record{ID: "a", Email: "old@x"})
 	proxy := r.behind(func(q *http.Request) int {
 		if q.URL.Query().Has("id") {
 			r.Must(200, "PATCH", "/api/user/a", `{"email":"new@x"}`)
@@ -99,7 +98,7 @@ func TestMatchSparesAUserThatHasJustLostTheValue(t *testing.T) {
 func TestMergeByIDGuessesOnlyForNewUsers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "a", Name: "Dr Ek", Email: "a@x"})
+	r.store.Put(shard.Record{ID: "a", Name: "Dr Ek", Email: "a@x"})
 	const text = "id,first_name,last_name,work_email,group\na,Mo,Ek,w@x,1\nb,Al,Oz,b@x,1\n"
 
 	r.expectImport(text, "--on-conflict=merge --attributes", "1 created, 1 changed", "only new users get their name")
@@ -111,7 +110,7 @@ func TestMergeByIDGuessesOnlyForNewUsers(t *testing.T) {
 func TestAGuessedNameNeverChangesAStoredUser(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "a", Name: "Ann Lee", Email: "a@x"})
+	r.store.Put(shard.Record{ID: "a", Name: "Ann Lee", Email: "a@x"})
 	const table = "Email Address,First Name,Last Name\na@x,ann,\n"
 
 	for _, text := range []string{table, `{"email":"a@x","name":{"first":"ann","last":""}}`} {

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"tandem/wire"
+	"tandem/shard"
 )
 
 // expectImport imports text, and fails unless the output has each of wanted.
@@ -34,9 +34,9 @@ func TestOnlyEditsAreApplied(t *testing.T) {
 	t.Parallel()
 	r, file := newRig(t, ample, ample), bytes.Buffer{}
 	for _, id := range []string{"ours", "theirs", "both", "gone", "lost", "renamed"} {
-		r.store.Put(wire.Record{ID: id, Name: "n", Email: "e", Attributes: `{"` + id + `":1,"k":null}`})
+		r.store.Put(shard.Record{ID: id, Name: "n", Email: "e", Attributes: `{"` + id + `":1,"k":null}`})
 	}
-	r.store.Put(wire.Record{ID: "guarded", Name: "=1", Email: "'e"}, wire.Record{ID: "quoted", Name: "'=1"})
+	r.store.Put(shard.Record{ID: "guarded", Name: "=1", Email: "'e"}, shard.Record{ID: "quoted", Name: "'=1"})
 	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
 
 	r.Must(200, "PATCH", "/api/user/theirs", `{"attributes":{"theirs":null}}`)
@@ -69,8 +69,8 @@ func TestOnlyEditsAreApplied(t *testing.T) {
 func TestLostCharactersAreNoEdit(t *testing.T) {
 	t.Parallel()
 	r, file := newRig(t, ample, ample), bytes.Buffer{}
-	r.store.Put(wire.Record{ID: "a", Name: "Ян Ek"}, wire.Record{ID: "b", Name: "Zoë"}, wire.Record{ID: "c", Name: "Éa"},
-		wire.Record{ID: "d", Name: "Jürg"})
+	r.store.Put(shard.Record{ID: "a", Name: "Ян Ek"}, shard.Record{ID: "b", Name: "Zoë"}, shard.Record{ID: "c", Name: "Éa"},
+		shard.Record{ID: "d", Name: "Jürg"})
 	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
 
 	text := strings.NewReplacer("Ян", "??", "Zoë", "Zoë?", "Éa", "Ea", "ü", "Ã¼").Replace(file.String())
@@ -81,7 +81,7 @@ func TestLostCharactersAreNoEdit(t *testing.T) {
 func TestMergeChangesOnlyWhatTheFileHas(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "a", Name: "n", Email: "e", Attributes: `{"k":{"x":1}}`})
+	r.store.Put(shard.Record{ID: "a", Name: "n", Email: "e", Attributes: `{"k":{"x":1}}`})
 
 	// Another writer gets in between the merge's read and its write.
 	interfere := sync.OnceFunc(func() { r.Must(200, "PATCH", "/api/user/a", `{"email":"moved"}`) })
@@ -102,7 +102,7 @@ func TestMergeChangesOnlyWhatTheFileHas(t *testing.T) {
 func TestMergeTurnsNoValueIntoAText(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "a", Attributes: `{"admin":true,"use":{"n":1},"tags":["x"],"gone":null}`})
+	r.store.Put(shard.Record{ID: "a", Attributes: `{"admin":true,"use":{"n":1},"tags":["x"],"gone":null}`})
 	const flags = "--on-conflict=merge --attributes"
 
 	r.expectImport("id,admin,attributes.use.n,tags\na,false,2,y\n", flags, "1 rejected",
@@ -116,7 +116,7 @@ func TestMergeTurnsNoValueIntoAText(t *testing.T) {
 func TestAdviceForAMergeRunsNoTitle(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "a", Attributes: `{"$2a$x":1,"$(touch x)":true}`})
+	r.store.Put(shard.Record{ID: "a", Attributes: `{"$2a$x":1,"$(touch x)":true}`})
 
 	// The first title is hidden, because it looks like a hash.
 	r.expectImport("id,$2a$x,$(touch x)\na,2,false\n", "--on-conflict=merge --attributes",
@@ -126,7 +126,7 @@ func TestAdviceForAMergeRunsNoTitle(t *testing.T) {
 func TestMergeTurnsNoValueIntoAnObject(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "a", Attributes: `{"tags":["x"],"zip":"00123"}`})
+	r.store.Put(shard.Record{ID: "a", Attributes: `{"tags":["x"],"zip":"00123"}`})
 	const flags = "--on-conflict=merge --attributes"
 
 	r.expectImport("id,attributes.tags.0\na,7\n", flags+" --type=tags.0=number", "1 rejected", "tags.0 would replace")
@@ -156,7 +156,7 @@ func TestDerivedIDsKeepPeopleApartAndTogether(t *testing.T) {
 	r.expectImport(`{"user_id":"auth0|1","name":"Cy"}`, flags, "1 created")
 	r.expectImport("id,name,email\nauth0|1,Cyrus,\n", flags, "1 skipped")
 
-	r.store.Put(wire.Record{ID: "78ad51e7-5893-842d-88b8-022f056c5adf"}) // as a release imports the next line
+	r.store.Put(shard.Record{ID: "78ad51e7-5893-842d-88b8-022f056c5adf"}) // as a release imports the next line
 	r.expectImport("\n"+`{ "name":"\u00e9", "group":7,"email":"e" }`, flags, "1 skipped")
 }
 
@@ -186,7 +186,7 @@ func TestDoubtsAboutDerivedIDsAreNamed(t *testing.T) {
 func TestAnEditThatIsTakenBackIsNamed(t *testing.T) {
 	t.Parallel()
 	r, file := newRig(t, ample, ample), bytes.Buffer{}
-	r.store.Put(wire.Record{ID: "a", Name: "n", Email: "e"})
+	r.store.Put(shard.Record{ID: "a", Name: "n", Email: "e"})
 	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
 	edit := func(row string) string { return strings.Replace(file.String(), "a,n,e", row, 1) }
 
@@ -201,7 +201,7 @@ func TestAnEditThatIsTakenBackIsNamed(t *testing.T) {
 func TestImportNeverQuotesASecret(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
-	r.store.Put(wire.Record{ID: "a", Attributes: `{"pw":"old HUSH"}`})
+	r.store.Put(shard.Record{ID: "a", Attributes: `{"pw":"old HUSH"}`})
 	const header = "id,name,email,group,pw\n"
 
 	for _, text := range []string{
@@ -220,8 +220,8 @@ func TestImportNeverQuotesASecret(t *testing.T) {
 func TestAccidentsAreWrittenOnlyIfTrusted(t *testing.T) {
 	t.Parallel()
 	r, file := newRig(t, ample, ample), bytes.Buffer{}
-	r.store.Put(wire.Record{ID: "a", Email: "a@x"}, wire.Record{ID: "b", Email: "b@x"}, wire.Record{ID: "c", Name: "007"},
-		wire.Record{ID: "d", Name: "Di"})
+	r.store.Put(shard.Record{ID: "a", Email: "a@x"}, shard.Record{ID: "b", Email: "b@x"}, shard.Record{ID: "c", Name: "007"},
+		shard.Record{ID: "d", Name: "Di"})
 	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
 	text := strings.NewReplacer("a@x", "b@x", "b@x", "a@x", ",007,", ",7,", "Di", "Dina").Replace(file.String())
 	const added = "e,#REF!,e@x,1,,\n"

@@ -17,7 +17,6 @@ import (
 	"tandem/client/httpapi"
 	"tandem/internal/api"
 	"tandem/shard"
-	"tandem/wire"
 )
 
 const (
@@ -77,7 +76,7 @@ func (r *rig) expectWholeUsers(t *testing.T, want map[string]string) {
 func (f *mockFeed) timedLine(op string, second int, attributes string) string {
 	f.lsn++
 	s, _ := shard.ShardOf(shard.Layout{Shards: f.shards}, "u1")
-	user := wire.Record{ID: "u1", Name: "timed", Epoch: 1, LSN: f.lsn, Attributes: attributes,
+	user := shard.Record{ID: "u1", Name: "timed", Epoch: 1, LSN: f.lsn, Attributes: attributes,
 		Created: mockTime(second).UnixMilli()}
 	return string(api.AppendFeedUser(nil, op, s, &user, user.Created, api.Include{}))
 }

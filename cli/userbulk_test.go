@@ -13,14 +13,14 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/gateway/rest"
-	"tandem/wire"
+	"tandem/shard"
 )
 
 // newBulkRig returns a rig with the users 0 to n-1, whose group is the last bit of that number.
 func newBulkRig(t *testing.T, n int) *rig {
 	r := newRig(t, ample, ample)
 	for i := range n {
-		r.store.Put(wire.Record{ID: strconv.Itoa(i), Group: int64(i % 2), Epoch: 9, LSN: 1})
+		r.store.Put(shard.Record{ID: strconv.Itoa(i), Group: int64(i % 2), Epoch: 9, LSN: 1})
 	}
 	return r
 }

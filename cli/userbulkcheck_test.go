@@ -7,7 +7,7 @@ import (
 
 	"tandem/cli/internal/bulk"
 	"tandem/cli/internal/command"
-	"tandem/wire"
+	"tandem/shard"
 )
 
 // putUntidyUsers stores users as years of imports and releases leave them.
@@ -23,7 +23,7 @@ func putUntidyUsers(r *rig) {
 		"blank": `{"plan":null,"verified":"","logins":null,"seen":null,"roles":[],"address":{},"ends":"never"}`,
 		"bare":  "",
 	} {
-		r.store.Put(wire.Record{ID: id, Name: id, Email: id + "@example.org", Attributes: attributes, Epoch: 9, LSN: 1,
+		r.store.Put(shard.Record{ID: id, Name: id, Email: id + "@example.org", Attributes: attributes, Epoch: 9, LSN: 1,
 			Created: 1e12, Updated: 1e12})
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"tandem/internal/host"
 	"tandem/internal/router"
 	"tandem/shard"
-	"tandem/wire"
 	"tandem/wire/certs"
 )
 
@@ -58,7 +57,7 @@ func hiddenBy(t *directTransport, r *router.Router) []string {
 func claimOf(l *limits, layout shard.Layout, op *Op) claim {
 	s, _ := shard.ShardOf(layout, op.record.ID)
 	c := slotClaim(l, s)
-	if shard.RecordText((*shard.Record)(&op.record)) > largeBytes {
+	if shard.RecordText(&op.record) > largeBytes {
 		c.budget = l.large[s]
 		c.cost = min(costOf(op), largeBudget)
 	}
@@ -82,7 +81,7 @@ func (t directTransport) do(ctx context.Context, op Op) (user User, err error) {
 	setOperation(&w.Operations[0], r.Layout, &op, t.private)
 	outcome := &router.Do(r, w, host.Clock())[0].Outcome
 
-	if err = errorOf(ctx, &op, outcome); err == nil && op.kind != wire.Delete {
+	if err = errorOf(ctx, &op, outcome); err == nil && op.kind != shard.Delete {
 		user = userFromRecord(&outcome.Message.Record, api.Include{TagSuffix: outcome.TagSuffix, Hidden: hiddenBy(&t, r)})
 		user.ID = op.record.ID
 	}
@@ -102,13 +101,13 @@ func (t directTransport) getAll(ctx context.Context, ids []string) (users []User
 	w.Cancel = ctx.Done()
 	r := t.router.Load()
 	for i, id := range ids {
-		setOperation(&w.Operations[i], r.Layout, &Op{record: wire.Record{ID: id}}, t.private)
+		setOperation(&w.Operations[i], r.Layout, &Op{record: shard.Record{ID: id}}, t.private)
 	}
 	router.Do(r, w, host.Clock())
 
 	for i, id := range ids {
 		outcome := &w.Operations[i].Outcome
-		err := errorOf(ctx, &Op{record: wire.Record{ID: id}}, outcome)
+		err := errorOf(ctx, &Op{record: shard.Record{ID: id}}, outcome)
 		if errors.Is(err, ErrNotFound) {
 			continue
 		}
@@ -150,7 +149,7 @@ func (t directTransport) writeAll(ctx context.Context, ops []Op, results []Resul
 	for i := range ops {
 		outcome := &w.Operations[i].Outcome
 		results[i].Err = errorOf(ctx, &ops[i], outcome)
-		if results[i].Err == nil && ops[i].kind != wire.Delete {
+		if results[i].Err == nil && ops[i].kind != shard.Delete {
 			results[i].ETag = userFromRecord(&outcome.Message.Record, api.Include{TagSuffix: outcome.TagSuffix}).ETag
 		}
 	}

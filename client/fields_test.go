@@ -7,11 +7,12 @@ import (
 
 	"tandem/internal/api"
 	"tandem/internal/fieldtest"
+	"tandem/shard"
 	"tandem/wire"
 )
 
 func TestReadsKeepEveryFieldOfAUser(t *testing.T) {
-	record := fieldtest.Filled[wire.Record]()
+	record := fieldtest.Filled[shard.Record]()
 	var sent api.User
 	if err := json.Unmarshal(api.AppendUser(nil, &record, api.Include{Meta: true}), &sent); err != nil {
 		t.Fatal(err)

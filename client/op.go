@@ -11,7 +11,6 @@ import (
 	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
-	"tandem/wire"
 )
 
 // Patch is what an update changes. Nil fields stay as they are.
@@ -42,9 +41,9 @@ func IfExists() Precondition { return Precondition{"*"} }
 
 // Op is one write of a [Client.Batch].
 type Op struct {
-	kind   wire.Op // noWrite in a get, and in the zero Op
-	record wire.Record
-	fields uint8 // a set of wire.HasName etc.
+	kind   shard.Op // noWrite in a get, and in the zero Op
+	record shard.Record
+	fields uint8 // a set of shard.HasName etc.
 
 	ifMatch string      // "" for no precondition
 	tags    api.TagList // ifMatch, parsed
@@ -53,7 +52,7 @@ type Op struct {
 }
 
 // noWrite is the kind of an Op that writes nothing.
-const noWrite wire.Op = 0
+const noWrite shard.Op = 0
 
 // opGet returns the Op with which a transport reads a user.
 func opGet(id string) Op {
@@ -61,7 +60,7 @@ func opGet(id string) Op {
 		return Op{err: invalidFields(api.FieldError{Field: "id", Detail: err.Error()})}
 	}
 
-	return Op{record: wire.Record{ID: id}}
+	return Op{record: shard.Record{ID: id}}
 }
 
 // OpCreate is [Client.Create] for a batch.
@@ -70,25 +69,25 @@ func OpCreate(user User) Op {
 		user.ID = uuid.NewString()
 	}
 
-	record := wire.Record{ID: user.ID, Name: user.Name, Email: user.Email, Group: user.Group}
+	record := shard.Record{ID: user.ID, Name: user.Name, Email: user.Email, Group: user.Group}
 
-	return newOp(Op{kind: wire.Create, record: record}, user.Attributes, nil)
+	return newOp(Op{kind: shard.Create, record: record}, user.Attributes, nil)
 }
 
 // OpUpdate is [Client.Update] for a batch.
 func OpUpdate(id string, patch Patch, condition ...Precondition) Op {
-	op := Op{kind: wire.Update, record: wire.Record{ID: id}}
+	op := Op{kind: shard.Update, record: shard.Record{ID: id}}
 	if patch.Name != nil {
 		op.record.Name = *patch.Name
-		op.fields |= wire.HasName
+		op.fields |= shard.HasName
 	}
 	if patch.Email != nil {
 		op.record.Email = *patch.Email
-		op.fields |= wire.HasEmail
+		op.fields |= shard.HasEmail
 	}
 	if patch.Group != nil {
 		op.record.Group = *patch.Group
-		op.fields |= wire.HasGroup
+		op.fields |= shard.HasGroup
 	}
 
 	if len(patch.AttributeMap) == 0 {
@@ -112,14 +111,14 @@ func OpUpdate(id string, patch Patch, condition ...Precondition) Op {
 
 // OpReplace is [Client.Replace] for a batch.
 func OpReplace(user User, condition ...Precondition) Op {
-	record := wire.Record{ID: user.ID, Name: user.Name, Email: user.Email, Group: user.Group}
-	op := newOp(Op{kind: wire.Replace, record: record}, user.Attributes, condition)
+	record := shard.Record{ID: user.ID, Name: user.Name, Email: user.Email, Group: user.Group}
+	op := newOp(Op{kind: shard.Replace, record: record}, user.Attributes, condition)
 	if user.Created.IsZero() {
 		return op
 	}
 
 	op.record.Created = user.Created.UnixMilli()
-	op.fields = wire.HasCreated // a replace has no other bits
+	op.fields = shard.HasCreated // a replace has no other bits
 	if op.record.Created < 1 || op.record.Created > shard.MaxTime {
 		op.err = invalidFields(api.FieldError{Field: "created", Detail: "expected a time from 1970 to 9999"})
 	}
@@ -129,7 +128,7 @@ func OpReplace(user User, condition ...Precondition) Op {
 
 // OpDelete is [Client.Delete] for a batch.
 func OpDelete(id string, condition ...Precondition) Op {
-	return newOp(Op{kind: wire.Delete, record: wire.Record{ID: id}}, nil, condition)
+	return newOp(Op{kind: shard.Delete, record: shard.Record{ID: id}}, nil, condition)
 }
 
 // newOp adds the attributes and the precondition to a write, and validates it by the gateway's rules.
@@ -148,7 +147,7 @@ func newOp(op Op, rawAttributes []byte, conditions []Precondition) Op {
 	if len(rawAttributes) > 0 {
 		var fault *attributes.Fault
 		op.record.Attributes, fault = attributes.Normalize(rawAttributes)
-		op.fields |= wire.HasAttributes
+		op.fields |= shard.HasAttributes
 		if fault != nil {
 			bad = append(bad, api.FieldError{Field: fault.Place, Detail: fault.Reason})
 		}

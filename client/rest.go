@@ -14,6 +14,7 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/internal/api"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -129,11 +130,11 @@ func (t restTransport) do(ctx context.Context, op Op) (User, error) {
 	var user httpapi.TaggedUser
 	var err error
 	switch op.kind {
-	case wire.Create:
+	case shard.Create:
 		user, err = httpapi.CreateUser(gateway, fieldsOf(&op))
-	case wire.Update:
+	case shard.Update:
 		user, err = httpapi.UpdateUser(gateway, fieldsOf(&op), op.ifMatch)
-	case wire.Delete:
+	case shard.Delete:
 		err = httpapi.DeleteUser(gateway, op.record.ID, op.ifMatch)
 	default:
 		user, err = httpapi.GetUser(gateway, op.record.ID)
@@ -211,8 +212,8 @@ type batchLine struct {
 	Created string         `json:"created,omitzero"`
 }
 
-var opNames = map[wire.Op]string{wire.Create: "create", wire.Update: "update", wire.Replace: "replace",
-	wire.Delete: "delete"}
+var opNames = map[shard.Op]string{shard.Create: "create", shard.Update: "update", shard.Replace: "replace",
+	shard.Delete: "delete"}
 
 func lineOf(op *Op) batchLine {
 	return batchLine{Op: opNames[op.kind], User: fieldsOf(op), IfMatch: op.ifMatch,
@@ -222,16 +223,16 @@ func lineOf(op *Op) batchLine {
 // fieldsOf returns the fields that a write sends.
 func fieldsOf(op *Op) httpapi.Fields {
 	r := &op.record
-	isWhole := op.kind == wire.Create || op.kind == wire.Replace
+	isWhole := op.kind == shard.Create || op.kind == shard.Replace
 
 	fields := httpapi.Fields{ID: &r.ID}
-	if isWhole || op.fields&wire.HasName != 0 {
+	if isWhole || op.fields&shard.HasName != 0 {
 		fields.Name = &r.Name
 	}
-	if isWhole || op.fields&wire.HasEmail != 0 {
+	if isWhole || op.fields&shard.HasEmail != 0 {
 		fields.Email = &r.Email
 	}
-	if isWhole || op.fields&wire.HasGroup != 0 {
+	if isWhole || op.fields&shard.HasGroup != 0 {
 		fields.Group = &r.Group
 	}
 	if r.Attributes != "" {

@@ -17,10 +17,10 @@ import (
 )
 
 // writeAttributes returns a write with a new request id, and with attributes as given.
-func writeAttributes(id string, op wire.Op, text string) *wire.Message {
+func writeAttributes(id string, op shard.Op, text string) *wire.Message {
 	m := write(id, op, 1)
 	_, _ = rand.Read(m.Request[:])
-	m.Fields |= wire.HasAttributes
+	m.Fields |= shard.HasAttributes
 	m.Record.Attributes = text
 
 	return m
@@ -34,15 +34,15 @@ func TestAttributes(t *testing.T) {
 
 	began := time.Now().UnixMilli()
 	backup := connect(t, replicas[1])
-	plain := backup.askServed(writeAttributes(ids[0], wire.Create, "")).Record
+	plain := backup.askServed(writeAttributes(ids[0], shard.Create, "")).Record
 	if plain.Created < began || plain.Updated != plain.Created {
 		t.Fatalf("create: got %+v, want both times at or after %d", plain, began)
 	}
 
-	replace := writeAttributes(ids[1], wire.Replace, `{"role":"admin","n":1.50}`)
-	replace.Fields, replace.Record.Created = wire.HasCreated, 1000
+	replace := writeAttributes(ids[1], shard.Replace, `{"role":"admin","n":1.50}`)
+	replace.Fields, replace.Record.Created = shard.HasCreated, 1000
 	backup.askServed(replace)
-	rich := backup.askServed(writeAttributes(ids[1], wire.Update, `{"role":null,"a":[]}`)).Record
+	rich := backup.askServed(writeAttributes(ids[1], shard.Update, `{"role":null,"a":[]}`)).Record
 	if rich.Attributes != `{"n":1.50,"a":[]}` || rich.Created != 1000 || rich.Updated < began {
 		t.Fatalf("a relayed replace and patch: got %+v, want merged attributes and the given creation time", rich)
 	}
@@ -78,31 +78,31 @@ func testInvalidAttributes(t *testing.T, c client, id string) {
 		`{}`:            "nothing for none",
 		`null`:          "nothing for none",
 	} {
-		if got := c.ask(writeAttributes(id, wire.Create, text)); got.Code != wire.BadRequest || !strings.Contains(got.Text, want) {
+		if got := c.ask(writeAttributes(id, shard.Create, text)); got.Code != wire.BadRequest || !strings.Contains(got.Text, want) {
 			t.Errorf("%s: got %+v, want BadRequest with %q", text, got, want)
 		}
 	}
 
 	for _, created := range []int64{-1, shard.MaxTime + 1} {
-		m := writeAttributes(id, wire.Replace, "")
-		m.Fields, m.Record.Created = wire.HasCreated, created
+		m := writeAttributes(id, shard.Replace, "")
+		m.Fields, m.Record.Created = shard.HasCreated, created
 		if got := c.ask(m); got.Code != wire.BadRequest {
 			t.Errorf("the creation time %d: got %+v, want BadRequest", created, got)
 		}
 	}
 
 	large := `{"a":"` + strings.Repeat("x", shard.MaxText) + `"}`
-	if got := c.askServed(writeAttributes(id, wire.Create, large)); got.Result != wire.Oversized {
+	if got := c.askServed(writeAttributes(id, shard.Create, large)); got.Result != shard.Oversized {
 		t.Errorf("large attributes: got result %d, %q; want Oversized", got.Result, got.Text)
 	}
 }
 
 // testOldestProtocol checks that a gateway of the last release gets both users whole, however it reads them.
-func testOldestProtocol(t *testing.T, node *bus.Wiring, plain, rich wire.Record) {
+func testOldestProtocol(t *testing.T, node *bus.Wiring, plain, rich shard.Record) {
 	c := connectAs(t, node, wire.Least)
 
-	for _, want := range []wire.Record{plain, rich} {
-		if got := c.askServed(&wire.Message{Kind: wire.Get, ID: 2, Record: wire.Record{ID: want.ID}}); got.Record != want {
+	for _, want := range []shard.Record{plain, rich} {
+		if got := c.askServed(&wire.Message{Kind: wire.Get, ID: 2, Record: shard.Record{ID: want.ID}}); got.Record != want {
 			t.Errorf("get: got %+v, want %+v", got, want)
 		}
 	}
@@ -112,14 +112,14 @@ func testOldestProtocol(t *testing.T, node *bus.Wiring, plain, rich wire.Record)
 		t.Errorf("list: got %+v, want both users", page)
 	}
 
-	hasN := &wire.Selection{Terms: []wire.Term{{Field: `"n"`, Op: search.Present, Then: 1}}}
+	hasN := &search.Query{Terms: []search.Term{{Field: `"n"`, Op: search.Present, Then: 1}}}
 	hits := c.askServed(&wire.Message{Kind: wire.Search, ID: 2, Limit: 10, Selection: hasN})
-	if !slices.Equal(hits.Records, []wire.Record{rich}) {
+	if !slices.Equal(hits.Records, []shard.Record{rich}) {
 		t.Errorf("search: got %+v, want only %+v", hits, rich)
 	}
 
-	changes := &wire.Message{Kind: wire.Changes, ID: 2, Cursors: []wire.Cursor{{Origin: wire.FromOldest}}}
-	var events []wire.Entry
+	changes := &wire.Message{Kind: wire.Changes, ID: 2, Cursors: []wire.Cursor{{Origin: shard.FromOldest}}}
+	var events []shard.Entry
 	eventually(t, "the feed has all three writes", func() bool { events = c.ask(changes).Entries; return len(events) == 3 })
 	if events[0].ID != plain.ID || events[2].Attributes != rich.Attributes {
 		t.Errorf("changes: got %+v, want the plain user first and the merged attributes last", events)

@@ -51,7 +51,7 @@ func TestClientCertificateAllowsOnlyUsers(t *testing.T) {
 			t.Errorf("frame kind %d: got %+v, want a rejection", kind, m)
 		}
 	}
-	if m := c.ask(&wire.Message{Kind: wire.Get, Record: wire.Record{ID: nodetest.IDs(0, 1)[0]}}); m.Result != wire.Missing {
+	if m := c.ask(&wire.Message{Kind: wire.Get, Record: shard.Record{ID: nodetest.IDs(0, 1)[0]}}); m.Result != shard.Missing {
 		t.Errorf("get: got %+v, want no user", m)
 	}
 
@@ -107,17 +107,17 @@ func TestWritesOfDirectClientsAreValidated(t *testing.T) {
 	type message = wire.Message
 	for want, spoil := range map[string]func(*message){
 		"belongs to shard 1":    func(m *message) { m.Record.ID = nodetest.IDs(1, 1)[0] },
-		"belongs to shard 2":    func(m *message) { m.Op, m.Record = wire.Delete, wire.Record{ID: nodetest.IDs(2, 1)[0]} },
+		"belongs to shard 2":    func(m *message) { m.Op, m.Record = shard.Delete, shard.Record{ID: nodetest.IDs(2, 1)[0]} },
 		"only letters":          func(m *message) { m.Record.ID = "a/b" },
 		"in UTF-8":              func(m *message) { m.Record.Name = "\xff" },
 		"name and email":        func(m *message) { m.Record.Name = strings.Repeat("n", shard.MaxText+1) },
 		"without white space":   func(m *message) { m.Record.Attributes = `{"a": 1}` },
-		"expected a request id": func(m *message) { m.Request = wire.RequestID{} },
-		"found 0x20":            func(m *message) { m.Op, m.Fields = wire.Update, 0x20 },
-		"found 0x10":            func(m *message) { m.Fields = wire.HasCreated },
-		"patch of the":          func(m *message) { m.Op, m.Fields = wire.Update, wire.HasAttributes },
+		"expected a request id": func(m *message) { m.Request = shard.RequestID{} },
+		"found 0x20":            func(m *message) { m.Op, m.Fields = shard.Update, 0x20 },
+		"found 0x10":            func(m *message) { m.Fields = shard.HasCreated },
+		"patch of the":          func(m *message) { m.Op, m.Fields = shard.Update, shard.HasAttributes },
 		"creation time":         func(m *message) { m.Record.Created = 5 },
-		"only the id":           func(m *message) { m.Op = wire.Delete },
+		"only the id":           func(m *message) { m.Op = shard.Delete },
 		"expected a deadline":   func(m *message) { m.Deadline += int64(time.Hour) },
 	} {
 		m := validCreate()
@@ -127,34 +127,34 @@ func TestWritesOfDirectClientsAreValidated(t *testing.T) {
 		}
 	}
 
-	if got := c.ask(validCreate()); got.Result != wire.Created {
+	if got := c.ask(validCreate()); got.Result != shard.Created {
 		t.Errorf("valid create: got %+v", got)
 	}
 }
 
 func TestAGatewayCanOnlyDeleteInTheWrongShard(t *testing.T) {
 	nodes := startCluster(t)
-	stray := wire.Record{ID: nodetest.IDs(1, 1)[0]}
+	stray := shard.Record{ID: nodetest.IDs(1, 1)[0]}
 
 	for _, node := range nodes[:2] { // the leader of shard 0, and the backup that relays to it
 		c := connect(t, node)
-		for _, m := range []wire.Message{{Kind: wire.Get}, {Kind: wire.Write, Op: wire.Create},
-			{Kind: wire.Write, Op: wire.Update}, {Kind: wire.Write, Op: wire.Replace}} {
+		for _, m := range []wire.Message{{Kind: wire.Get}, {Kind: wire.Write, Op: shard.Create},
+			{Kind: wire.Write, Op: shard.Update}, {Kind: wire.Write, Op: shard.Replace}} {
 			m.ID, m.Record = 2, stray
 			if got := c.ask(&m); got.Code != wire.BadRequest || got.Text != "the id belongs to shard 1, not 0" {
 				t.Errorf("kind %d, operation %d: got code %d with %q, want a bad request", m.Kind, m.Op, got.Code, got.Text)
 			}
 		}
 
-		removal := write(stray.ID, wire.Delete, 3)
+		removal := write(stray.ID, shard.Delete, 3)
 		removal.Shard = 0
-		if got := c.askServed(removal); got.Result != wire.Missing {
+		if got := c.askServed(removal); got.Result != shard.Missing {
 			t.Errorf("delete: got %+v, want the replica's result", got)
 		}
 	}
 }
 
 func validCreate() *wire.Message {
-	return &wire.Message{Kind: wire.Write, Op: wire.Create, Request: uuid.New(),
-		Deadline: host.Clock() + int64(5*time.Second), Record: wire.Record{ID: nodetest.IDs(0, 1)[0], Name: "Ada"}}
+	return &wire.Message{Kind: wire.Write, Op: shard.Create, Request: uuid.New(),
+		Deadline: host.Clock() + int64(5*time.Second), Record: shard.Record{ID: nodetest.IDs(0, 1)[0], Name: "Ada"}}
 }

@@ -92,7 +92,7 @@ func readyIndexes(t *testing.T, node *bus.Wiring) (names []string) {
 
 func TestFieldIndexCommands(t *testing.T) {
 	node := startCluster(t)[0]
-	writeAll(t, connect(t, node), nodetest.IDs(0, 20), wire.Create, "Ada")
+	writeAll(t, connect(t, node), nodetest.IDs(0, 20), shard.Create, "Ada")
 
 	eventually(t, "INDEX ESTIMATE has a size", func() bool { // it does not wait until the users are in RocksDB
 		return query[textapi.IndexSample](t, node, "INDEX ESTIMATE name").Indexes["name"] > 0
@@ -123,11 +123,11 @@ func TestFieldIndexCommands(t *testing.T) {
 func TestAWrongFieldIndexIsRebuilt(t *testing.T) {
 	node := startCluster(t)[0]
 	c, ids := connect(t, node), nodetest.IDs(0, 4)
-	writeAll(t, c, ids[:3], wire.Create, "Ada")
+	writeAll(t, c, ids[:3], shard.Create, "Ada")
 
 	find := func(field string) *wire.Message {
 		return c.askServed(&wire.Message{Kind: wire.Search, ID: 1, Limit: 10,
-			Selection: &wire.Selection{Index: field, Terms: []wire.Term{{Field: "name", Op: search.Equal, Value: `"Ada"`, Then: 1}}}})
+			Selection: &search.Query{Index: field, Terms: []search.Term{{Field: "name", Op: search.Equal, Value: `"Ada"`, Then: 1}}}})
 	}
 	awaitIndex := func() {
 		t.Helper()

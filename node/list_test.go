@@ -20,13 +20,13 @@ func TestLargeListArrivesInSeveralPages(t *testing.T) {
 	lead := wirings[shard.InitialView(nodetest.Layout, s).Leader]
 	c := connect(t, lead)
 	ids := nodetest.SortByKey(nodetest.IDs(s, 81))
-	big := func(n int, op wire.Op) *wire.Message {
+	big := func(n int, op shard.Op) *wire.Message {
 		m := write(ids[n], op, byte(n))
 		m.Request[2], m.Record.Name = byte(op), strings.Repeat("n", 15000)
 		return m
 	}
 	for i := range 80 {
-		if a := c.ask(big(i, wire.Create)); a.Result != wire.Created {
+		if a := c.ask(big(i, shard.Create)); a.Result != shard.Created {
 			t.Fatalf("got %+v, want Created", a)
 		}
 	}
@@ -34,7 +34,7 @@ func TestLargeListArrivesInSeveralPages(t *testing.T) {
 	// An empty After is the same as none.
 	page := c.ask(&wire.Message{Kind: wire.List, ID: 7, Shard: uint64(s), After: []byte{}, Limit: 1000})
 	for _, n := range []int{79, 0} {
-		if a := other.ask(big(n, wire.Delete)); a.Result != wire.Deleted {
+		if a := other.ask(big(n, shard.Delete)); a.Result != shard.Deleted {
 			t.Fatalf("got %+v, want Deleted", a)
 		}
 	}
@@ -68,7 +68,7 @@ func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	good, silent := connect(t, lead), connect(t, lead)
 	ids := nodetest.IDs(s, 40)
 	for i, id := range ids {
-		m := write(id, wire.Create, byte(i))
+		m := write(id, shard.Create, byte(i))
 		m.Record.Name = strings.Repeat("n", 15000)
 		good.ask(m)
 	}
@@ -83,9 +83,9 @@ func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	}
 	share, most, served := int(lead.Config.BufferedPerConnMB<<20/bus.MaxPageBytes), 0, 0
 	for closed := 0; closed == 0; {
-		get := &wire.Message{Kind: wire.Get, ID: 5, Shard: uint64(s), Record: wire.Record{ID: ids[0]}}
+		get := &wire.Message{Kind: wire.Get, ID: 5, Shard: uint64(s), Record: shard.Record{ID: ids[0]}}
 		switch a := good.ask(get); {
-		case a.Result == wire.Found:
+		case a.Result == shard.Found:
 			served++
 		case a.Code != wire.Unavailable:
 			// Unavailable is tolerated: a lease expires if the whole machine stalls, which is not the slow client's

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"testing"
 
+	"tandem/shard"
 	"tandem/wire"
 )
 
 // load sends b.N requests to three nodes from 64 clients, each with one request in flight. request builds the nth
 // request, and every response must have the result want.
-func load(b *testing.B, request func(n uint64) *wire.Message, want wire.Result) {
+func load(b *testing.B, request func(n uint64) *wire.Message, want shard.Result) {
 	wirings := startCluster(b)
 	const clients = 64
 	done := make(chan string, clients)
@@ -43,15 +44,15 @@ func load(b *testing.B, request func(n uint64) *wire.Message, want wire.Result) 
 
 func BenchmarkCreatesAt64Clients(b *testing.B) {
 	load(b, func(n uint64) *wire.Message {
-		m := write(fmt.Sprint("user-", n), wire.Create, 1)
+		m := write(fmt.Sprint("user-", n), shard.Create, 1)
 		binary.BigEndian.PutUint64(m.Request[8:], n+1)
 		return m
-	}, wire.Created)
+	}, shard.Created)
 }
 
 func BenchmarkGetsAt64Clients(b *testing.B) {
 	load(b, func(n uint64) *wire.Message {
-		m := write(fmt.Sprint("user-", n), wire.Create, 1)
+		m := write(fmt.Sprint("user-", n), shard.Create, 1)
 		return &wire.Message{Kind: wire.Get, ID: 1, Shard: m.Shard, Record: m.Record}
-	}, wire.Missing)
+	}, shard.Missing)
 }

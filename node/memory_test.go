@@ -7,6 +7,7 @@ import (
 
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -15,9 +16,9 @@ func TestTheCacheHoldsTheShardsThatClientsRead(t *testing.T) {
 	nodes := startCluster(t)
 	clients := []client{connect(t, nodes[0]), connect(t, nodes[1]), connect(t, nodes[2])}
 	for i := range users {
-		m := write(fmt.Sprint("user-", i), wire.Create, byte(i))
+		m := write(fmt.Sprint("user-", i), shard.Create, byte(i))
 		m.Record.Name = strings.Repeat("n", userBytes)
-		if got := clients[leaderOf(m.Record.ID)].askServed(m); got.Result != wire.Created {
+		if got := clients[leaderOf(m.Record.ID)].askServed(m); got.Result != shard.Created {
 			t.Fatalf("got %+v", got)
 		}
 	}

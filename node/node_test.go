@@ -90,11 +90,11 @@ func (c client) hear() *wire.Message {
 	return m
 }
 
-func write(id string, op wire.Op, n byte) *wire.Message {
+func write(id string, op shard.Op, n byte) *wire.Message {
 	s, _ := shard.ShardOf(nodetest.Layout, id)
 	return &wire.Message{Kind: wire.Write, ID: uint64(n), Shard: uint64(s), Deadline: host.Clock() + int64(10*time.Second),
-		Request: wire.RequestID{n, 1},
-		Op:      op, Fields: wire.HasName, Record: wire.Record{ID: id, Name: fmt.Sprint("name ", n), Email: "e", Group: 4}}
+		Request: shard.RequestID{n, 1},
+		Op:      op, Fields: shard.HasName, Record: shard.Record{ID: id, Name: fmt.Sprint("name ", n), Email: "e", Group: 4}}
 }
 
 func leaderOf(id string) int {
@@ -108,47 +108,47 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 	const users = 300
 	for i := range users {
 		id := fmt.Sprint("user-", i)
-		m := write(id, wire.Create, byte(i))
+		m := write(id, shard.Create, byte(i))
 		m.Request[2], m.Request[3] = byte(i>>8), 1
-		if a := clients[leaderOf(id)].ask(m); a.Result != wire.Created || a.Touched != 2 || a.Record.ID != id ||
+		if a := clients[leaderOf(id)].ask(m); a.Result != shard.Created || a.Touched != 2 || a.Record.ID != id ||
 			a.Record.LSN == 0 {
 			t.Fatalf("create %s: got %+v, want Created on 2 nodes", id, a)
 		}
 	}
 	lead := clients[leaderOf("user-7")]
-	first := lead.ask(write("user-7", wire.Update, 200))
-	again := lead.ask(write("user-7", wire.Update, 200))
-	if first.Result != wire.Updated || first.Record.Email != "e" || again.Record != first.Record {
+	first := lead.ask(write("user-7", shard.Update, 200))
+	again := lead.ask(write("user-7", shard.Update, 200))
+	if first.Result != shard.Updated || first.Record.Email != "e" || again.Record != first.Record {
 		t.Errorf("repeated update: got %+v and then %+v, want the same Updated response", first, again)
 	}
-	if a := lead.ask(write("user-7", wire.Create, 201)); a.Result != wire.Exists || a.Touched != 1 {
+	if a := lead.ask(write("user-7", shard.Create, 201)); a.Result != shard.Exists || a.Touched != 1 {
 		t.Errorf("create of an existing user: got %+v, want Exists from 1 node", a)
 	}
-	stale := write("user-7", wire.Delete, 202)
-	stale.Match = wire.Condition{Kind: wire.OneOf, Versions: []wire.LogPosition{{Epoch: 1, LSN: 1 << 40}}}
-	if a := lead.ask(stale); a.Result != wire.Mismatch {
+	stale := write("user-7", shard.Delete, 202)
+	stale.Match = shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{Epoch: 1, LSN: 1 << 40}}}
+	if a := lead.ask(stale); a.Result != shard.Mismatch {
 		t.Errorf("delete of another version: got %+v, want Mismatch", a)
 	}
-	overdue := write("user-7", wire.Delete, 203)
+	overdue := write("user-7", shard.Delete, 203)
 	overdue.Deadline = host.Clock() - 1
 	if a := lead.ask(overdue); a.Code != wire.Overdue {
 		t.Errorf("overdue write: got %+v, want Overdue", a)
 	}
 	s, _ := shard.ShardOf(nodetest.Layout, "user-7")
 	if a := lead.ask(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
-		Record: wire.Record{ID: "user-7"}}); a.Result != wire.Found || a.Record != first.Record {
+		Record: shard.Record{ID: "user-7"}}); a.Result != shard.Found || a.Record != first.Record {
 		t.Errorf("get: got %+v, want the updated user", a)
 	}
 	backup := clients[shard.InitialView(nodetest.Layout, s).Backup] // relays requests (rule R21)
 	if a := backup.ask(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
-		Record: wire.Record{ID: "user-7"}}); a.ID != 9 || a.Result != wire.Found || a.Record != first.Record ||
+		Record: shard.Record{ID: "user-7"}}); a.ID != 9 || a.Result != shard.Found || a.Record != first.Record ||
 		a.Touched != 2 {
 		t.Errorf("get at the backup: got %+v, want the updated user from 2 nodes", a)
 	}
-	if a := backup.ask(write("user-7", wire.Update, 200)); a.ID != 200 || a.Record != first.Record || a.Touched != 2 {
+	if a := backup.ask(write("user-7", shard.Update, 200)); a.ID != 200 || a.Record != first.Record || a.Touched != 2 {
 		t.Errorf("repeated update at the backup: got %+v, want the original response", a)
 	}
-	if a := backup.ask(stale); a.Result != wire.Mismatch {
+	if a := backup.ask(stale); a.Result != shard.Mismatch {
 		t.Errorf("delete of another version at the backup: got %+v, want Mismatch", a)
 	}
 	if a := backup.ask(overdue); a.Code != wire.Overdue {
@@ -220,7 +220,7 @@ func digest(t *testing.T, wiring *bus.Wiring, s int) string {
 func TestTextCommands(t *testing.T) {
 	wirings := startCluster(t)
 	id := "13AE742"
-	create := write(id, wire.Create, 1)
+	create := write(id, shard.Create, 1)
 	create.Record.Name = "name\u00851"
 	connect(t, wirings[leaderOf(id)]).ask(create)
 	lead := wirings[leaderOf(id)]
@@ -277,7 +277,7 @@ func TestMalformedFramesGetAnErrorAndAffectNoOtherClient(t *testing.T) {
 		"append by a client": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Append, Shard: 2})...), "holds no replica of shard 2"},
 		"shard of another node": {append(hello, wire.NewCodec().AppendFrame(nil,
-			&wire.Message{Kind: wire.Get, Shard: 1, Record: wire.Record{ID: nodetest.IDs(1, 1)[0]}})...),
+			&wire.Message{Kind: wire.Get, Shard: 1, Record: shard.Record{ID: nodetest.IDs(1, 1)[0]}})...),
 			"holds no replica of shard 1"},
 		"unknown shard": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Get, Shard: 1 << 60})...), "holds no replica"},
@@ -322,7 +322,7 @@ func TestCorruptUserIsServedByTheNeighbour(t *testing.T) {
 	lead := wirings[leaderOf("13AE742")]
 	s, bucket := shard.ShardOf(nodetest.Layout, "13AE742")
 	c := connect(t, lead)
-	c.ask(write("13AE742", wire.Create, 1))
+	c.ask(write("13AE742", shard.Create, 1))
 	// Opening a scan waits until RocksDB has the write; afterwards the user is no longer in memory.
 	store.CloseScan(bus.OpenScan(&lead.Replicas, s, bus.ScanUsers).Scan)
 	key, value := shard.AppendKey(nil, bucket, "13AE742"), "no msgpack"
@@ -333,7 +333,7 @@ func TestCorruptUserIsServedByTheNeighbour(t *testing.T) {
 	if err := store.WriteBatch(lead.DB, store.JoinParts(nil, []store.Part{corruption})); err != nil {
 		t.Fatal(err)
 	}
-	get := &wire.Message{Kind: wire.Get, ID: 5, Shard: uint64(s), Record: wire.Record{ID: "13AE742"}}
+	get := &wire.Message{Kind: wire.Get, ID: 5, Shard: uint64(s), Record: shard.Record{ID: "13AE742"}}
 	a := c.ask(get)
 	if a.Code != wire.Disk || !strings.Contains(a.Text, "corrupt value") {
 		t.Errorf("corrupt user: got %+v, want a disk error", a)
@@ -341,14 +341,14 @@ func TestCorruptUserIsServedByTheNeighbour(t *testing.T) {
 	for end := time.Now().Add(20 * time.Second); a.Code == wire.Disk && time.Now().Before(end); a = c.askServed(get) {
 		time.Sleep(5 * time.Millisecond)
 	}
-	if a.Result != wire.Found { // relayed to the neighbour, which now leads
+	if a.Result != shard.Found { // relayed to the neighbour, which now leads
 		t.Errorf("get after the takeover: got %+v, want Found", a)
 	}
-	if a := c.askServed(write("13AE742", wire.Update, 2)); a.Result != wire.Updated {
+	if a := c.askServed(write("13AE742", shard.Update, 2)); a.Result != shard.Updated {
 		t.Errorf("update after the takeover: got %+v, want Updated", a)
 	}
-	other := &wire.Message{Kind: wire.Get, ID: 6, Shard: uint64(s), Record: wire.Record{ID: nodetest.IDs(s, 1)[0]}}
-	if a := c.askServed(other); a.Result != wire.Missing { // leadership may be moving back
+	other := &wire.Message{Kind: wire.Get, ID: 6, Shard: uint64(s), Record: shard.Record{ID: nodetest.IDs(s, 1)[0]}}
+	if a := c.askServed(other); a.Result != shard.Missing { // leadership may be moving back
 		t.Errorf("get of another user of the shard: got %+v, want Missing", a)
 	}
 }

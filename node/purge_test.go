@@ -17,7 +17,6 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/space"
-	"tandem/wire"
 )
 
 // eventually polls until a condition is true. Its timeout only keeps a failing test from hanging.
@@ -31,14 +30,14 @@ func eventually(t testing.TB, what string, condition func() bool) {
 }
 
 // writeAll applies the same write to each user.
-func writeAll(t *testing.T, c client, ids []string, op wire.Op, name string) {
+func writeAll(t *testing.T, c client, ids []string, op shard.Op, name string) {
 	t.Helper()
 	for _, id := range ids {
 		m := write(id, op, 1)
 		m.Record.Name = name
 		_, _ = rand.Read(m.Request[:])
 
-		if a := c.askServed(m); !slices.Contains([]wire.Result{wire.Created, wire.Updated, wire.Deleted}, a.Result) {
+		if a := c.askServed(m); !slices.Contains([]shard.Result{shard.Created, shard.Updated, shard.Deleted}, a.Result) {
 			t.Fatalf("%s: got %+v, want a successful write", id, a)
 		}
 	}
@@ -50,7 +49,7 @@ func TestBothReplicasCompactAfterAMassDelete(t *testing.T) {
 	replicas := []*bus.Wiring{wirings[view.Leader], wirings[view.Backup]}
 	leader := connect(t, replicas[0])
 
-	writeAll(t, leader, ids, wire.Create, "n")
+	writeAll(t, leader, ids, shard.Create, "n")
 	for _, w := range replicas {
 		eventually(t, "the users are in files", func() bool {
 			nodetest.AwaitRocksDB(t, &w.Storage)
@@ -59,7 +58,7 @@ func TestBothReplicasCompactAfterAMassDelete(t *testing.T) {
 		})
 	}
 
-	writeAll(t, leader, ids[20:], wire.Delete, "")
+	writeAll(t, leader, ids[20:], shard.Delete, "")
 
 	for _, w := range replicas {
 		nodetest.AwaitRocksDB(t, &w.Storage)
@@ -81,13 +80,13 @@ func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
 	w := startCluster(t)[shard.InitialView(nodetest.Layout, 0).Leader]
 	leader, ids, marker := connect(t, w), nodetest.IDs(0, 1), rand.Text()
 
-	writeAll(t, leader, ids, wire.Create, marker)
+	writeAll(t, leader, ids, shard.Create, marker)
 	nodetest.AwaitRocksDB(t, &w.Storage)
 	if err := store.FlushShard(w.DB, 0); err != nil {
 		t.Fatal(err)
 	}
 	scan := bus.OpenScan(&w.Replicas, 0, bus.ScanUsers)
-	writeAll(t, leader, ids, wire.Delete, "")
+	writeAll(t, leader, ids, shard.Delete, "")
 
 	if found := fmt.Sprint(nodetest.FilesContaining(w.Config.Data, marker)); !strings.Contains(found, ".sst") || !strings.Contains(found, ".wal") {
 		t.Fatalf("before the purge: got the name in %s, want it in a table file and in the WAL", found)

@@ -154,9 +154,9 @@ func TestShardSizeIncludesTheLatestWrites(t *testing.T) {
 			continue
 		}
 
-		create := write(id, wire.Create, byte(written/15_000+1))
+		create := write(id, shard.Create, byte(written/15_000+1))
 		create.Record.Name = strings.Repeat("n", 15_000)
-		if a := gateway.askServed(create); a.Result != wire.Created {
+		if a := gateway.askServed(create); a.Result != shard.Created {
 			t.Fatalf("got %+v, want Created", a)
 		}
 		written += 15_000
@@ -209,9 +209,9 @@ func TestReplacedNodeHandsEverythingOver(t *testing.T) {
 		id = fmt.Sprint("user-", i)
 		s, _ = shard.ShardOf(first.Layout, id)
 	}
-	create := write(id, wire.Create, 1)
+	create := write(id, shard.Create, 1)
 	create.Shard = 2
-	if a := connect(t, old).askServed(create); a.Result != wire.Created {
+	if a := connect(t, old).askServed(create); a.Result != shard.Created {
 		t.Fatalf("got %+v, want Created", a)
 	}
 	before, _ := status.Totals(&old.Replicas)
@@ -246,7 +246,7 @@ func TestReplacedNodeHandsEverythingOver(t *testing.T) {
 	}
 
 	a := gateway.ask(&wire.Message{Kind: wire.Get, ID: 2, Shard: 2, Deadline: host.Clock() + int64(time.Minute),
-		Record: wire.Record{ID: id}})
+		Record: shard.Record{ID: id}})
 	if a.Code != wire.NotHere {
 		t.Errorf("get on the drained node: got %+v, want NotHere", a)
 	}

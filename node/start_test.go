@@ -129,7 +129,7 @@ func TestEarlyClientMustReconnectWhenTheNodeOpens(t *testing.T) {
 		t.Fatal(err)
 	}
 	early := connect(t, bus.NewWiring(bus.Node{Config: configs[0], Layout: nodetest.Layout, Members: members, Self: self}))
-	if m := early.ask(&wire.Message{Kind: wire.Get, ID: 2, Record: wire.Record{ID: "13AE742"}}); m.Kind != wire.Error ||
+	if m := early.ask(&wire.Message{Kind: wire.Get, ID: 2, Record: shard.Record{ID: "13AE742"}}); m.Kind != wire.Error ||
 		m.Code != wire.Unavailable {
 		t.Fatalf("before the node has started: got %+v, want Unavailable", m)
 	}

@@ -32,7 +32,7 @@ func startUnique(t *testing.T) []*bus.Wiring {
 }
 
 // writeEmail reserves an email and writes it, as a gateway does.
-func writeEmail(t *testing.T, wirings []*bus.Wiring, op wire.Op, id, email string, want wire.Result) {
+func writeEmail(t *testing.T, wirings []*bus.Wiring, op shard.Op, id, email string, want shard.Result) {
 	t.Helper()
 	state := wirings[0].State.Load()
 	known := unique.Known{Constraints: &state.Constraints, Views: state.Views}
@@ -43,7 +43,7 @@ func writeEmail(t *testing.T, wirings []*bus.Wiring, op wire.Op, id, email strin
 		for _, r := range next.Requests {
 			m := peer.RequestFrame(r.Shard, &r.Change)
 			if next.Kind == unique.WriteUser {
-				m.Kind, m.Op, m.Fields, m.Record.Email = wire.Write, op, wire.HasEmail, email
+				m.Kind, m.Op, m.Fields, m.Record.Email = wire.Write, op, shard.HasEmail, email
 				_, _ = rand.Read(m.Request[:])
 			}
 			m.ID, m.Deadline = 2, host.Clock()+int64(10*time.Second)
@@ -81,10 +81,10 @@ func TestAPurgeRemovesStaleReservations(t *testing.T) {
 	for leaderOf(deleted) != 2 { // not on the backup's node, whose manifest could keep a user's id
 		deleted = rand.Text()
 	}
-	writeEmail(t, wirings, wire.Create, deleted, emails[0], wire.Created)
-	writeEmail(t, wirings, wire.Create, "changed", emails[1], wire.Created)
-	writeEmail(t, wirings, wire.Update, "changed", emails[2], wire.Updated)
-	writeEmail(t, wirings, wire.Delete, deleted, "", wire.Deleted)
+	writeEmail(t, wirings, shard.Create, deleted, emails[0], shard.Created)
+	writeEmail(t, wirings, shard.Create, "changed", emails[1], shard.Created)
+	writeEmail(t, wirings, shard.Update, "changed", emails[2], shard.Updated)
+	writeEmail(t, wirings, shard.Delete, deleted, "", shard.Deleted)
 
 	if text := line(t, wirings[view.Leader], "WAL 0 1 1"); !strings.Contains(text, `"op":"reserve"`) {
 		t.Errorf("WAL: got %s, want a reservation", text)
@@ -122,13 +122,13 @@ func TestAPurgeRemovesStaleReservations(t *testing.T) {
 		!store.TablesOf(w.DB, 0).Clean {
 		t.Errorf("got the report %s and the digest %s, want a finished purge, clean files and 1 reservation", report, digest)
 	}
-	writeEmail(t, wirings, wire.Create, "other", emails[2], wire.Taken)
+	writeEmail(t, wirings, shard.Create, "other", emails[2], shard.Taken)
 }
 
 func TestASampleCountsTheUsersWithoutAUniqueValue(t *testing.T) {
 	t.Parallel()
 	wirings := startUnique(t)
-	writeEmail(t, wirings, wire.Create, "ada", "ada@example.org", wire.Created)
+	writeEmail(t, wirings, shard.Create, "ada", "ada@example.org", shard.Created)
 
 	for command, want := range map[string]string{
 		"INDEX SAMPLE":               `"exempt":{"email":0}`,

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tandem/node/admin"
-	"tandem/wire"
+	"tandem/shard"
 )
 
 // A client that watches a user sees that user's writes, even after closing its sending side. Its slot is freed when it
@@ -45,9 +45,9 @@ func TestWatchShowsWrites(t *testing.T) {
 	for leaderOf(fmt.Sprint(other)) != leaderOf(id) {
 		other++
 	}
-	client.ask(write(fmt.Sprint(other), wire.Create, 1))
-	client.ask(write(id, wire.Create, 2))
-	client.ask(write(id, wire.Update, 3))
+	client.ask(write(fmt.Sprint(other), shard.Create, 1))
+	client.ask(write(id, shard.Create, 2))
+	client.ask(write(id, shard.Update, 3))
 	for _, op := range []string{"create", "update"} {
 		if text := hear(); !strings.Contains(text, `"op":"`+op+`","id":"`+id+`"`) {
 			t.Errorf("got %s, want a %s", text, op)
@@ -58,7 +58,7 @@ func TestWatchShowsWrites(t *testing.T) {
 		if n == 255 {
 			t.Fatal("the subscriber's slot was not freed after it disconnected")
 		}
-		client.ask(write(id, wire.Update, n))
+		client.ask(write(id, shard.Update, n))
 		time.Sleep(10 * time.Millisecond)
 	}
 	for text, want := range map[string]string{"WATCH all": admin.WatchUsage, "WATCH shard 99": "from 0 to 23",

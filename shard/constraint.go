@@ -8,8 +8,8 @@ const MaxConstraints = 8
 // earlyMaxConstraints is the limit before capability.ConstraintOptions.
 const earlyMaxConstraints = 4
 
-// maxNames is how many constraints a gateway can be told of. A field has several while its options change.
-const maxNames = 4 * MaxConstraints
+// MaxConstraintNames is how many constraints a gateway can be told of. A field has several while its options change.
+const MaxConstraintNames = 4 * MaxConstraints
 
 // MaxElements is how long an array under a constraint with the option Each can be.
 const MaxElements = 16
@@ -65,7 +65,7 @@ func VersionToAdd(all *Constraints, name string) (version uint64, ok bool) {
 		fields[FieldOf(c.Field)] = true
 	}
 	exists := ConstraintOn(all, name).State != 0
-	ok = len(fields) <= MaxConstraints && (exists || len(all.List) < maxNames)
+	ok = len(fields) <= MaxConstraints && (exists || len(all.List) < MaxConstraintNames)
 
 	switch {
 	case HasOption(name, Each):

@@ -3,23 +3,25 @@ package wire
 import (
 	"runtime"
 	"testing"
+
+	"tandem/shard"
 )
 
 // hot returns the most frequent kinds of frame, with a user of typical size.
 func hot() map[string]*Message {
-	r := Record{ID: "0198c0de-7a11-7000-8000-0123456789ab", Name: "Ada Lovelace", Email: "ada.lovelace@example.org",
+	r := shard.Record{ID: "0198c0de-7a11-7000-8000-0123456789ab", Name: "Ada Lovelace", Email: "ada.lovelace@example.org",
 		Group: 7, Epoch: 3, LSN: 123456, Created: 1780000000000, Updated: 1790000000000}
 	batch := &Message{Kind: Append, Shard: 5, Epoch: 3, LSN: 123441, Applied: 123440}
 	for i := range uint64(16) {
-		batch.Entries = append(batch.Entries, Entry{Request: RequestID{byte(i)}, Result: Updated, ID: r.ID,
+		batch.Entries = append(batch.Entries, shard.Entry{Request: shard.RequestID{byte(i)}, Result: shard.Updated, ID: r.ID,
 			Name: r.Name, Email: r.Email, Group: r.Group, Epoch: 3, LSN: 123441 + i, Wall: 1790000000000,
 			Created: r.Created, Updated: r.Updated})
 	}
 	return map[string]*Message{
-		"get": {Kind: Get, ID: 70000, Shard: 5, Record: Record{ID: r.ID}},
-		"write": {Kind: Write, ID: 70000, Shard: 5, Deadline: 1 << 50, Request: RequestID{1}, Op: Update,
-			Fields: HasName, Record: r},
-		"outcome":   {Kind: Outcome, ID: 70000, Result: Found, Touched: 1, Record: r},
+		"get": {Kind: Get, ID: 70000, Shard: 5, Record: shard.Record{ID: r.ID}},
+		"write": {Kind: Write, ID: 70000, Shard: 5, Deadline: 1 << 50, Request: shard.RequestID{1}, Op: shard.Update,
+			Fields: shard.HasName, Record: r},
+		"outcome":   {Kind: Outcome, ID: 70000, Result: shard.Found, Touched: 1, Record: r},
 		"append-16": batch,
 	}
 }

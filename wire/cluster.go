@@ -6,13 +6,6 @@ type View struct {
 	InSync                bool
 }
 
-// Slot describes the node to which a node number is assigned. Status is 0 if the number is unused, 1 for a node that is
-// joining, 2 for an active node, and 3 for one that is leaving.
-type Slot struct {
-	Name, Address string
-	Status        uint8
-}
-
 // Pair gives the two nodes that should hold a shard, by node number. First is the preferred leader.
 type Pair struct{ First, Second uint64 }
 

@@ -233,7 +233,8 @@
 //	                        numbers are big-endian
 //	expiry                  [lsn lsn …], at most 64: the request ids up to the LSN at index k expire in k seconds
 //	code op fields state result phase
-//	                        unsigned integers below 256; see Code, Op, HasName, IsUnhealthy and Result
+//	                        unsigned integers below 256; see Code, IsUnhealthy, and shard.Op, shard.HasName and
+//	                        shard.Result
 //	clock                   nanoseconds on the sender's boot-time clock
 //	deadline                nanoseconds on the receiver's boot-time clock
 //	start                   the start number of the pinging process, which increases each time its store is started

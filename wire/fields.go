@@ -7,6 +7,8 @@ import (
 	"math"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/shard"
 )
 
 // field describes one element of a frame body.
@@ -109,7 +111,7 @@ func encodeRequest(e *msgpack.Encoder, m *Message) error { return e.EncodeBytes(
 func decodeRequest(d *decoder, m *Message) error { return readRequestID(d, &m.Request) }
 
 // conditionField returns a field for a precondition.
-func conditionField(name string, ptr func(*Message) *Condition) field {
+func conditionField(name string, ptr func(*Message) *shard.Condition) field {
 	return newField(repeated(name, uintElements("number")),
 		func(e *msgpack.Encoder, m *Message) error { return writeCondition(e, ptr(m)) },
 		func(d *decoder, m *Message) error { return readCondition(d, ptr(m)) })
@@ -117,7 +119,7 @@ func conditionField(name string, ptr func(*Message) *Condition) field {
 
 // writeCondition writes an empty array if there is no precondition, and otherwise the precondition's kind followed by
 // the epoch and LSN of each version. For example, [2 3 17 4 20] is OneOf the versions 3-17 and 4-20.
-func writeCondition(e *msgpack.Encoder, c *Condition) error {
+func writeCondition(e *msgpack.Encoder, c *shard.Condition) error {
 	if c.Kind == 0 {
 		return e.EncodeArrayLen(0)
 	}
@@ -129,7 +131,7 @@ func writeCondition(e *msgpack.Encoder, c *Condition) error {
 	return err
 }
 
-func readCondition(d *decoder, c *Condition) error {
+func readCondition(d *decoder, c *shard.Condition) error {
 	n, err := readArrayLen(d, 0, 1+2*maxMatch)
 	if err != nil || n == 0 {
 		return err
@@ -140,13 +142,13 @@ func readCondition(d *decoder, c *Condition) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("kind: %w", err)
-	case kind != AnyVersion && kind != OneOf:
+	case kind != uint64(shard.AnyVersion) && kind != uint64(shard.OneOf):
 		return fmt.Errorf("kind: expected 1 or 2, found %d", kind)
-	case kind == AnyVersion && numbers > 0, numbers%2 != 0:
+	case kind == uint64(shard.AnyVersion) && numbers > 0, numbers%2 != 0:
 		return fmt.Errorf("expected nothing after kind 1 and pairs of epoch and lsn after kind 2, "+
 			"found kind %d and %d elements", kind, numbers)
 	}
-	c.Kind = uint8(kind)
+	c.Kind = shard.ConditionKind(kind)
 
 	for range numbers / 2 {
 		epoch, epochErr := readUint(d, math.MaxUint64)
@@ -154,7 +156,7 @@ func readCondition(d *decoder, c *Condition) error {
 		if err := cmp.Or(epochErr, lsnErr); err != nil {
 			return err
 		}
-		c.Versions = append(c.Versions, LogPosition{Epoch: epoch, LSN: lsn})
+		c.Versions = append(c.Versions, shard.Position{Epoch: epoch, LSN: lsn})
 	}
 	return nil
 }

@@ -4,16 +4,17 @@ import (
 	"testing"
 
 	"tandem/internal/fieldtest"
+	"tandem/shard"
 )
 
 // Each field with users is checked in every kind of frame that has it.
 func TestFramesKeepEveryFieldOfAUser(t *testing.T) {
-	user, entry := fieldtest.Filled[Record](), fieldtest.Filled[Entry]()
+	user, entry := fieldtest.Filled[shard.Record](), fieldtest.Filled[shard.Entry]()
 	fieldtest.Check(t, "an entry", entry, user)
 
 	codec := NewCodec()
 	for kind, layout := range codec.Layouts() {
-		sent := Message{Kind: Kind(kind), Record: user, Records: []Record{user}, Entries: []Entry{entry}}
+		sent := Message{Kind: Kind(kind), Record: user, Records: []shard.Record{user}, Entries: []shard.Entry{entry}}
 		for _, shape := range layout.Fields {
 			if shape.Name != "record" && shape.Name != "records" && shape.Name != "entries" {
 				continue

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/shard"
 )
 
 // listField returns a field for a list of at most maxLen items. The list is one flat array, in which each item takes
@@ -75,7 +77,7 @@ type pair[T any] struct {
 }
 
 var (
-	positionPair = pair[LogPosition]{"epoch", "lsn", func(p *LogPosition) (_, _ *uint64) { return &p.Epoch, &p.LSN }}
+	positionPair = pair[shard.Position]{"epoch", "lsn", func(p *shard.Position) (_, _ *uint64) { return &p.Epoch, &p.LSN }}
 	claimPair    = pair[Claim]{"shard", "epoch", func(c *Claim) (_, _ *uint64) { return &c.Shard, &c.Epoch }}
 	countPair    = pair[ShardCount]{"shard", "users", func(c *ShardCount) (_, _ *uint64) { return &c.Shard, &c.Users }}
 	nodePair     = pair[Pair]{"first", "second", func(p *Pair) (_, _ *uint64) { return &p.First, &p.Second }}
@@ -126,17 +128,17 @@ func readLastEntry(d *decoder, l *LastEntry) error {
 	return firstError(errs[:], lastEntryElements)
 }
 
-func writeSlot(e *msgpack.Encoder, s *Slot) error {
+func writeSlot(e *msgpack.Encoder, s *shard.Slot) error {
 	return errors.Join(e.EncodeString(s.Name), e.EncodeString(s.Address), e.EncodeUint(uint64(s.Status)))
 }
 
-func readSlot(d *decoder, s *Slot) error {
+func readSlot(d *decoder, s *shard.Slot) error {
 	var status uint64
 	var errs [3]error
 	s.Name, errs[0] = readString(d)
 	s.Address, errs[1] = readString(d)
 	status, errs[2] = readUint(d, uint64(len(statusNames)-1))
-	s.Status = uint8(status)
+	s.Status = shard.SlotStatus(status)
 	return firstError(errs[:], slotElements)
 }
 
@@ -149,10 +151,10 @@ func readCursor(d *decoder, c *Cursor) error {
 	var origin uint64
 	var errs [4]error
 	c.Shard, errs[0] = readUint(d, math.MaxUint64)
-	origin, errs[1] = readUint(d, FromOldest)
+	origin, errs[1] = readUint(d, uint64(shard.FromOldest))
 	c.After.Epoch, errs[2] = readUint(d, math.MaxUint64)
 	c.After.LSN, errs[3] = readUint(d, math.MaxUint64)
-	c.Origin = uint8(origin)
+	c.Origin = shard.Origin(origin)
 	return firstError(errs[:], cursorElements)
 }
 
@@ -165,12 +167,12 @@ func readRun(d *decoder, r *Run) error {
 	var state uint64
 	var errs [7]error
 	r.Shard, errs[0] = readUint(d, math.MaxUint64)
-	state, errs[1] = readUint(d, RunDiverged)
+	state, errs[1] = readUint(d, uint64(shard.ChangesDiverged))
 	r.From.Epoch, errs[2] = readUint(d, math.MaxUint64)
 	r.From.LSN, errs[3] = readUint(d, math.MaxUint64)
 	r.Horizon.Epoch, errs[4] = readUint(d, math.MaxUint64)
 	r.Horizon.LSN, errs[5] = readUint(d, math.MaxUint64)
 	r.Count, errs[6] = readUint(d, maxEntries)
-	r.State = uint8(state)
+	r.State = shard.ChangesState(state)
 	return firstError(errs[:], runElements)
 }

@@ -7,6 +7,8 @@ import (
 	"math"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/shard"
 )
 
 // decoder is a msgpack decoder together with the body that it reads.
@@ -102,7 +104,7 @@ func readBytes(d *decoder) ([]byte, error) {
 	return d.DecodeBytes()
 }
 
-func readRequestID(d *decoder, id *RequestID) error {
+func readRequestID(d *decoder, id *shard.RequestID) error {
 	if c := peek(d); !isBytesFormat(c) {
 		return fmt.Errorf("expected a byte string, found 0x%02x", c)
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
+
+	"tandem/shard"
 )
 
 func encodeRecord(e *msgpack.Encoder, m *Message) error { return writeRecord(e, &m.Record) }
@@ -23,19 +25,19 @@ func encodeOutcomeRecord(e *msgpack.Encoder, m *Message) error {
 
 func decodeOutcomeRecord(d *decoder, m *Message) error {
 	err := readRecord(d, &m.Record)
-	if NamesField(m.Result) {
+	if shard.NamesField(m.Result) {
 		m.Detail, m.Record.Email = m.Record.Email, ""
 	}
 	return err
 }
 
-func writeRecord(e *msgpack.Encoder, r *Record) error {
+func writeRecord(e *msgpack.Encoder, r *shard.Record) error {
 	return errors.Join(e.EncodeArrayLen(len(recordElements)), e.EncodeString(r.ID), e.EncodeString(r.Name),
 		e.EncodeString(r.Email), e.EncodeInt(r.Group), e.EncodeUint(r.Epoch), e.EncodeUint(r.LSN),
 		e.EncodeInt(r.Created), e.EncodeInt(r.Updated), e.EncodeString(r.Attributes))
 }
 
-func readRecord(d *decoder, r *Record) error {
+func readRecord(d *decoder, r *shard.Record) error {
 	if _, err := readArrayLen(d, len(recordElements), len(recordElements)); err != nil {
 		return err
 	}
@@ -53,21 +55,21 @@ func readRecord(d *decoder, r *Record) error {
 	return firstError(errs[:], recordElements)
 }
 
-func writeEntry(e *msgpack.Encoder, n *Entry) error {
-	r := Record{ID: n.ID, Name: n.Name, Email: n.Email, Group: n.Group, Epoch: n.Epoch, LSN: n.LSN,
+func writeEntry(e *msgpack.Encoder, n *shard.Entry) error {
+	r := shard.Record{ID: n.ID, Name: n.Name, Email: n.Email, Group: n.Group, Epoch: n.Epoch, LSN: n.LSN,
 		Attributes: n.Attributes, Created: n.Created, Updated: n.Updated}
 	return errors.Join(e.EncodeBytes(n.Request[:]), e.EncodeUint(uint64(n.Result)), writeRecord(e, &r),
 		e.EncodeInt(n.Wall))
 }
 
-func readEntry(d *decoder, entry *Entry) error {
-	var r Record
+func readEntry(d *decoder, entry *shard.Entry) error {
+	var r shard.Record
 	requestErr := readRequestID(d, &entry.Request)
 	result, resultErr := readUint(d, math.MaxUint8)
 	recordErr := readRecord(d, &r)
 	wall, wallErr := readInt(d)
 
-	*entry = Entry{Request: entry.Request, Result: uint8(result), ID: r.ID, Name: r.Name, Email: r.Email,
+	*entry = shard.Entry{Request: entry.Request, Result: uint8(result), ID: r.ID, Name: r.Name, Email: r.Email,
 		Group: r.Group, Epoch: r.Epoch, LSN: r.LSN, Wall: wall,
 		Attributes: r.Attributes, Created: r.Created, Updated: r.Updated}
 	return cmp.Or(requestErr, resultErr, recordErr, wallErr)

@@ -46,8 +46,8 @@ func TestNamesMatchConstants(t *testing.T) {
 	}{
 		{"kind", kindNames, kinds[:len(kinds)-1]}, // without kindEnd
 		{"code", codeNames[1:], constants(t, "code.go", "Code")},
-		{"op", opNames[1:], constants(t, "user.go", "Op")},
-		{"result", resultNames[1:], constants(t, "user.go", "Result")},
+		{"op", append(opNames[1:len(opNames)-1:len(opNames)-1], "eraseuser"), constants(t, "../shard/change.go", "Op")},
+		{"result", resultNames[1:], constants(t, "../shard/reply.go", "Result")},
 	} {
 		if len(c.want) == 0 || !slices.Equal(c.words, c.want) {
 			t.Errorf("names of %s: got %q, want the constants %q", c.name, c.words, c.want)

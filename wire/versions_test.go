@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"tandem/shard"
 )
 
 // testCodec returns a codec for the versions least to most, with a fictional version 4. That version appends the field
@@ -17,7 +19,7 @@ func testCodec(least, most uint64) Codec {
 	if most > 3 {
 		later, older, between := limit, state, touched
 		later.since, older.until, between.since = 4, 3, 4
-		table[Get] = []field{shard, userID, revision, later}
+		table[Get] = []field{shardNumber, userID, revision, later}
 		table[Pong] = []field{between, clock, text}
 		table[LeasePing] = []field{start, at, lease, older, claims, lastEntries, syncTime}
 		known := uintField("epoch", func(m *Message) *uint64 { return &m.Epoch })
@@ -85,7 +87,7 @@ func TestVersionNegotiation(t *testing.T) {
 				(heard.LSN == 9) != (c.version == 4) {
 				t.Errorf("dialer: got the wrong version %d, compatible = %v, or the wrong welcome %+v", here.Version(), meets, heard)
 			}
-			for _, m := range []*Message{{Kind: Get, ID: 2, Shard: 1, Record: Record{ID: "a"}, Limit: 6},
+			for _, m := range []*Message{{Kind: Get, ID: 2, Shard: 1, Record: shard.Record{ID: "a"}, Limit: 6},
 				{Kind: Pong, Touched: 3, Clock: 1}, {Kind: LeasePing, Start: 1, At: 2, Lease: 3, State: 1}} {
 				for _, way := range [][2]Codec{{here, there}, {there, here}} {
 					if err := way[1].Decode(heard, way[0].AppendFrame(nil, m)[HeadSize:]); err != nil {
@@ -105,7 +107,7 @@ func TestVersionNegotiation(t *testing.T) {
 func TestFrameOfOtherVersionIsRejected(t *testing.T) {
 	older, newer := testCodec(3, 4), testCodec(3, 4)
 	older.version = 3
-	get := &Message{Kind: Get, ID: 2, Shard: 1, Record: Record{ID: "a"}, Limit: 6}
+	get := &Message{Kind: Get, ID: 2, Shard: 1, Record: shard.Record{ID: "a"}, Limit: 6}
 	if err := older.Decode(&Message{}, newer.AppendFrame(nil, get)[HeadSize:]); !errors.Is(err, ErrFrame) ||
 		!strings.Contains(err.Error(), "expected 5 elements for kind 5, found 6") {
 		t.Error(err)

@@ -14,7 +14,7 @@ import (
 
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/internal/cli/dev"
-	"tandem/wire"
+	"tandem/shard"
 )
 
 // says waits until an element contains a text.
@@ -64,21 +64,21 @@ func (b browser) edit(id string, fields map[string]string) {
 // that a real node would have only after a migration.
 func TestUnusualUsersInBrowser(t *testing.T) {
 	store, _, members := fake.StartCluster(t)
-	users := []wire.Record{
+	users := []shard.Record{
 		{ID: "breaks", Name: "one\r\ntwo\nthree\r", Email: "\na@example.org", Group: math.MinInt64},
 		{ID: "empty", Group: math.MaxInt64},
 		{ID: "spaces", Name: "  Ada\t", Email: " ", Group: 1<<53 + 1},
 		{ID: "batch", Name: `{"group":12,"group":"3"}`, Email: "\x00\u2028\ufeff😀"},
 		{ID: ".", Name: "dot"}, {ID: "..", Name: "dots"}, {ID: "changes", Name: "reserved"},
 	}
-	put := func(u wire.Record) {
+	put := func(u shard.Record) {
 		store.Mutex.Lock()
 		defer store.Mutex.Unlock()
 		store.Last++
 		u.Epoch, u.LSN = 1, store.Last
 		store.Users[u.ID], store.Order = u, nil
 	}
-	expect := func(want wire.Record) {
+	expect := func(want shard.Record) {
 		t.Helper()
 		store.Mutex.Lock()
 		defer store.Mutex.Unlock()
@@ -130,7 +130,7 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 		b.press("[aria-label='Delete " + u.ID + "']")
 		b.press("#confirm .danger")
 		b.says("said", u.ID+" deleted")
-		expect(wire.Record{ID: u.ID})
+		expect(shard.Record{ID: u.ID})
 	}
 
 	// An edited text keeps its line endings and spaces, and saving it does not overwrite another client's concurrent
@@ -147,14 +147,14 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 	expect(u)
 	b.submit(nil)
 	b.says("said", "breaks saved")
-	expect(wire.Record{ID: u.ID, Name: " 1\r\ntwo\nthree\r ", Group: 5})
+	expect(shard.Record{ID: u.ID, Name: " 1\r\ntwo\nthree\r ", Group: 5})
 
 	b.press("#new")
 	b.submit(map[string]string{"id": "a/b"})
 	b.says("edit", "expected only letters")
 	b.submit(map[string]string{"id": "blank", "group": "9223372036854775807"})
 	b.says("said", "blank saved")
-	expect(wire.Record{ID: "blank", Group: math.MaxInt64})
+	expect(shard.Record{ID: "blank", Group: math.MaxInt64})
 
 	// The list of live writes shows markup as text, and large groups exactly.
 	b.press("#feed summary")

@@ -22,7 +22,7 @@ func (c *testCluster) flood(conns int, stop chan struct{}, responses *atomic.Int
 		s, _ := shard.ShardOf(layout, id)
 		if shard.InitialView(layout, s).Leader == 0 {
 			burst = wire.NewCodec().AppendFrame(burst, &wire.Message{Kind: wire.Get, ID: i + 2, Shard: uint64(s),
-				Record: wire.Record{ID: id}})
+				Record: shard.Record{ID: id}})
 		}
 	}
 	for range conns {

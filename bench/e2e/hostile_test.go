@@ -18,6 +18,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/internal/cli/dev"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -206,7 +207,7 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 		}
 	}
 	// A flipped bit in data that a checksum covers.
-	create := wire.Message{Kind: wire.Write, ID: 9, Shard: 3, Op: wire.Create, Record: wire.Record{ID: "13AE742"}}
+	create := wire.Message{Kind: wire.Write, ID: 9, Shard: 3, Op: shard.Create, Record: shard.Record{ID: "13AE742"}}
 	write := wire.NewCodec().AppendFrame(nil, &create)
 	write[len(write)-8] ^= 1
 	if m := lastFrame(sendRaw(t, c.plan.Addrs[0], append(c.hello(), write...), false)); m == nil || m.Kind != wire.Error {
@@ -246,7 +247,7 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 // noise sends random bytes, randomly truncated frames and endless lines to the nodes and the gateway.
 func (c *testCluster) noise(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	message := wire.Message{Kind: wire.Get, ID: 2, Record: wire.Record{ID: "x"}}
+	message := wire.Message{Kind: wire.Get, ID: 2, Record: shard.Record{ID: "x"}}
 	get := append(c.hello(), wire.NewCodec().AppendFrame(nil, &message)...)
 	post := "POST /api/user/ HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 500\r\n\r\n" + ada
 	for i := range 300 {

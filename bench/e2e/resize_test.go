@@ -1,8 +1,6 @@
 package e2e
 
 import (
-	"bufio"
-	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -19,7 +17,6 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
 	"tandem/internal/cli/dev"
-	"tandem/wire"
 	"tandem/wire/textapi"
 )
 

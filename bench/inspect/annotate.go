@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -167,8 +168,8 @@ func matches(f *Filter, m *wire.Message, kindName string) bool {
 	shardOK := f.Shard < 0 || hasShard(m.Kind) && m.Shard == uint64(f.Shard) || slices.Contains(m.Set, uint64(f.Shard))
 
 	idOK := f.ID == "" || m.Record.ID == f.ID ||
-		slices.ContainsFunc(m.Records, func(r wire.Record) bool { return r.ID == f.ID }) ||
-		slices.ContainsFunc(m.Entries, func(e wire.Entry) bool { return e.ID == f.ID })
+		slices.ContainsFunc(m.Records, func(r shard.Record) bool { return r.ID == f.ID }) ||
+		slices.ContainsFunc(m.Entries, func(e shard.Entry) bool { return e.ID == f.ID })
 
 	return kindOK && shardOK && idOK
 }

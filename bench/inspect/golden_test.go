@@ -92,10 +92,10 @@ func TestSessionSelectsTheFieldsThatAWriteNames(t *testing.T) {
 	s := session{Layout: shard.Layout{Nodes: 3, Shards: 24}, Codec: wire.NewCodec()}
 
 	for line, want := range map[string]wire.Message{
-		`write op=update a name=Ada attributes={"k":null}`: {Fields: wire.HasName | wire.HasAttributes,
-			Record: wire.Record{ID: "a", Name: "Ada", Attributes: `{"k":null}`}},
-		`write op=replace a created=5`: {Fields: wire.HasCreated, Record: wire.Record{ID: "a", Created: 5}},
-		`write op=replace a name=Ada`:  {Record: wire.Record{ID: "a", Name: "Ada"}},
+		`write op=update a name=Ada attributes={"k":null}`: {Fields: shard.HasName | shard.HasAttributes,
+			Record: shard.Record{ID: "a", Name: "Ada", Attributes: `{"k":null}`}},
+		`write op=replace a created=5`: {Fields: wire.HasCreated, Record: shard.Record{ID: "a", Created: 5}},
+		`write op=replace a name=Ada`:  {Record: shard.Record{ID: "a", Name: "Ada"}},
 	} {
 		frame, output := interpret(s, line, 2)
 		if frame == nil {

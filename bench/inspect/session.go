@@ -99,8 +99,8 @@ func discoverGreeting(address string) (shard.Greeting, error) {
 
 // optionalFields has, for each operation, the fields of a record that it sets only if their bit is in "fields".
 var optionalFields = map[string]map[string]int{
-	"update":  {"name": wire.HasName, "email": wire.HasEmail, "group": wire.HasGroup, "attributes": wire.HasAttributes},
-	"replace": {"created": wire.HasCreated},
+	"update":  {"name": shard.HasName, "email": shard.HasEmail, "group": shard.HasGroup, "attributes": shard.HasAttributes},
+	"replace": {"created": shard.HasCreated},
 }
 
 // encodeRequest encodes a request as a frame. It first fills in the omitted fields that are tedious to work out by

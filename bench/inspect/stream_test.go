@@ -13,13 +13,14 @@ import (
 	"github.com/gopacket/gopacket/layers"
 	"golang.org/x/net/bpf"
 
+	"tandem/shard"
 	"tandem/wire"
 )
 
 // stream returns n concatenated frames and their bodies.
 func stream(n int) (all []byte, bodies [][]byte) {
 	for i := range n {
-		frame := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Get, ID: uint64(i), Record: wire.Record{
+		frame := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Get, ID: uint64(i), Record: shard.Record{
 			ID: strings.Repeat("x", i*i%300)}})
 		all, bodies = append(all, frame...), append(bodies, frame[wire.HeadSize:])
 	}
@@ -83,12 +84,12 @@ func observeAll(t *testing.T, f Filter) (lines []string, sum summary) {
 	}{
 		{gateway, leader, wire.Message{Kind: wire.Hello, ID: 1, Greeting: wire.Greeting{Least: wire.Least, Most: wire.Least, Name: "g", Role: "gateway"}}},
 		{leader, gateway, wire.Message{Kind: wire.Welcome, ID: 1, Greeting: wire.Greeting{Least: wire.Least, Most: wire.Least, Name: "db-0", Role: "node"}}},
-		{gateway, leader, wire.Message{Kind: wire.Write, ID: 2, Shard: 3, Op: wire.Create, Record: wire.Record{ID: "ada"}}},
-		{gateway, leader, wire.Message{Kind: wire.Get, ID: 3, Shard: 4, Record: wire.Record{ID: "bob"}}},
-		{link, backup, wire.Message{Kind: wire.Append, Shard: 3, Epoch: 1, LSN: 7, Entries: []wire.Entry{{ID: "ada"}}}},
-		{leader, gateway, wire.Message{Kind: wire.Outcome, ID: 3, Result: wire.Missing}},
+		{gateway, leader, wire.Message{Kind: wire.Write, ID: 2, Shard: 3, Op: shard.Create, Record: shard.Record{ID: "ada"}}},
+		{gateway, leader, wire.Message{Kind: wire.Get, ID: 3, Shard: 4, Record: shard.Record{ID: "bob"}}},
+		{link, backup, wire.Message{Kind: wire.Append, Shard: 3, Epoch: 1, LSN: 7, Entries: []shard.Entry{{ID: "ada"}}}},
+		{leader, gateway, wire.Message{Kind: wire.Outcome, ID: 3, Result: shard.Missing}},
 		{backup, link, wire.Message{Kind: wire.Stored, Shard: 3, Epoch: 1, LSN: 7}},
-		{leader, gateway, wire.Message{Kind: wire.Outcome, ID: 2, Result: wire.Created, Record: wire.Record{ID: "ada"}}},
+		{leader, gateway, wire.Message{Kind: wire.Outcome, ID: 2, Result: shard.Created, Record: shard.Record{ID: "ada"}}},
 		{gateway, leader, wire.Message{Kind: wire.Ping, ID: 4}},
 	} {
 		s := observation{At: time.UnixMilli(int64(i)).UTC(), From: f1.from, To: f1.to, Message: f1.m,

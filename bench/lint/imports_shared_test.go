@@ -15,7 +15,7 @@ var sharedRows = map[string]row{
 
 	"internal/fieldtest": {tool: true},
 
-	"wire":              {},
+	"wire":              {imports: []string{"shard", "shard/search"}},
 	"internal/textfile": {},
 	"wire/textapi":      {imports: []string{"shard", "shard/readiness", "internal/shell"}},
 	"internal/host":     {},

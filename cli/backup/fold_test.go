@@ -12,6 +12,7 @@ import (
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
 	"tandem/internal/api"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -23,7 +24,7 @@ func writeRandomLog(t *testing.T, dir *os.Root) map[string]User {
 	random := rand.New(rand.NewPCG(1, 2))
 	users := map[string]User{}
 	for i := range 20000 {
-		user := wire.Record{ID: fmt.Sprint("u", random.IntN(3000)), Name: fmt.Sprint("a name\n", i), LSN: uint64(i + 1)}
+		user := shard.Record{ID: fmt.Sprint("u", random.IntN(3000)), Name: fmt.Sprint("a name\n", i), LSN: uint64(i + 1)}
 		user.Created = int64(i % 3 * i)
 		switch i % 1000 {
 		case 0:

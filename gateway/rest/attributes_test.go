@@ -236,12 +236,12 @@ func TestAttributesCountTowardsTheSizeAfterTheMerge(t *testing.T) {
 
 func TestUnsupportedWriteIsRefusedUnlessAnAttemptIsOpen(t *testing.T) {
 	for _, c := range []struct {
-		op        wire.Op
+		op        shard.Op
 		uncertain int
 		want      string
 	}{
-		{wire.Replace, 0, api.CodeNeedsUpgrade}, {wire.Replace, 2, api.CodeUncertain},
-		{wire.Erase, 0, api.CodeChangeRefused}, {wire.Erase, 2, api.CodeUncertain},
+		{shard.Replace, 0, api.CodeNeedsUpgrade}, {shard.Replace, 2, api.CodeUncertain},
+		{shard.EraseUser, 0, api.CodeChangeRefused}, {shard.EraseUser, 2, api.CodeUncertain},
 	} {
 		var op router.Operation
 		op.Message.Op = c.op

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/internal/api"
-	"tandem/wire"
+	"tandem/shard"
 )
 
 const (
@@ -42,7 +42,7 @@ type auditPage struct {
 	IDs   []string `json:"ids,omitempty"` // of the first maxAuditIDs
 }
 
-func newAuditPage(users []wire.Record) *auditPage {
+func newAuditPage(users []shard.Record) *auditPage {
 	page := &auditPage{Users: len(users)}
 	for i := range min(len(users), maxAuditIDs) {
 		page.IDs = append(page.IDs, strings.Clone(users[i].ID)) // a queued entry must not keep whole users in memory
@@ -58,8 +58,8 @@ func newAuditEntry(r *http.Request, by, id string, resp *response) auditEntry {
 }
 
 // opNames maps each kind of write to its name in the audit log, which is also its "op" in a batch request.
-var opNames = map[wire.Op]string{wire.Create: "create", wire.Update: "update", wire.Delete: "delete",
-	wire.Replace: "replace"}
+var opNames = map[shard.Op]string{shard.Create: "create", shard.Update: "update", shard.Delete: "delete",
+	shard.Replace: "replace"}
 
 // auditCall records the result of a write or of a read of private attributes, with one entry for each line of a batch.
 func auditCall(log *AuditLog, c *call, requestID string, resp *response) {

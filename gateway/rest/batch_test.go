@@ -175,7 +175,7 @@ func TestTheLimitsOfABatch(t *testing.T) {
 func TestLinesAreRetried(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
-	lock, seen := sync.Mutex{}, map[wire.RequestID]int{}
+	lock, seen := sync.Mutex{}, map[shard.RequestID]int{}
 	for _, n := range r.nodes {
 		n.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			lock.Lock()
@@ -267,7 +267,7 @@ func TestNoLineIsSentAfterTheDeadline(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		asked := map[wire.RequestID]bool{}
+		asked := map[shard.RequestID]bool{}
 		for _, m := range writesSeen(r) {
 			asked[m.Request] = true
 		}

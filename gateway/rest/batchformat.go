@@ -12,7 +12,7 @@ import (
 
 	"tandem/internal/api"
 	"tandem/internal/ndjson"
-	"tandem/wire"
+	"tandem/shard"
 )
 
 // This file has the format of a batch. Both the request and the response have one line of JSON for each write:
@@ -89,13 +89,13 @@ func parseLine(text []byte, parsed *lineJSON) (writeKind, *response) {
 // still needs an id, or returns the result of an invalid line.
 func parseLineUser(decoder *api.UserDecoder, parsed *lineJSON, w *userWrite) (lacksID bool, invalid *response) {
 	user, present, badFields, err := api.DecodeUser(decoder, parsed.User, w.kind.required)
-	if w.kind.op == wire.Delete && present&^api.HasID != 0 {
+	if w.kind.op == shard.Delete && present&^api.HasID != 0 {
 		badFields = append(badFields, api.FieldError{Field: "user", Detail: "a delete takes only the id"})
 	}
 	w.user = user
 	w.fields, badFields = api.PrepareWrite(w.kind.op, &w.user, present, false, badFields)
 	if parsed.Created != nil {
-		w.fields |= wire.HasCreated
+		w.fields |= shard.HasCreated
 		w.user.Created, badFields = parseCreated(w.kind.op, parsed.Created, badFields)
 	}
 
@@ -103,8 +103,8 @@ func parseLineUser(decoder *api.UserDecoder, parsed *lineJSON, w *userWrite) (la
 }
 
 // parseCreated returns the creation time that a line gives, or 0 for null. If that is invalid, it adds to badFields.
-func parseCreated(op wire.Op, value jsontext.Value, badFields []api.FieldError) (int64, []api.FieldError) {
-	if op != wire.Replace {
+func parseCreated(op shard.Op, value jsontext.Value, badFields []api.FieldError) (int64, []api.FieldError) {
+	if op != shard.Replace {
 		return 0, append(badFields, api.FieldError{Field: "created", Detail: "only replace takes a creation time"})
 	}
 

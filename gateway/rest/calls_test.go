@@ -67,7 +67,7 @@ func TestRetryKeepsTheRequestID(t *testing.T) {
 				t.Fatalf("%d writes, ETag %s", len(writes), got.Header.Get("ETag"))
 			}
 			for _, m := range writes {
-				if m.Request != writes[0].Request || m.Request == (wire.RequestID{}) {
+				if m.Request != writes[0].Request || m.Request == (shard.RequestID{}) {
 					t.Errorf("request ids %x and %x", writes[0].Request, m.Request)
 				}
 			}

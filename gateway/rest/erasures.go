@@ -11,7 +11,6 @@ import (
 	"tandem/internal/host"
 	"tandem/internal/router"
 	"tandem/shard"
-	"tandem/wire"
 )
 
 const erasuresPerPage = 1000
@@ -26,7 +25,7 @@ func eraseUser(service *Service, c *call) response {
 	router.AwaitStart(service.Router)
 	userShard, _ := shard.ShardOf(service.Router.Layout, w.user.ID)
 
-	for _, step := range []wire.Op{wire.Erase, wire.Delete, wire.Erase} {
+	for _, step := range []shard.Op{shard.EraseUser, shard.Delete, shard.EraseUser} {
 		began := host.Clock()
 		c.wave = router.NextWave(c.wave, 1)
 		limitWave(c.wave, c, began+int64(service.Config.Deadline))
@@ -38,7 +37,7 @@ func eraseUser(service *Service, c *call) response {
 		if op.Outcome.Err != nil {
 			return failureResponse(op)
 		}
-		if op.Outcome.Message.Result == wire.Created {
+		if op.Outcome.Message.Result == shard.Created {
 			return response{status: http.StatusNoContent}
 		}
 	}

@@ -192,8 +192,8 @@ func TestFeedSkipsUnavailableShards(t *testing.T) {
 	next := r.followFeed("since=now")
 	create := func(id string) {
 		s, _ := shard.ShardOf(r.store.Layout, id)
-		r.store.Respond(r.nodes[s%3].Name, &wire.Message{Kind: wire.Write, Op: wire.Create, Shard: uint64(s),
-			Request: wire.RequestID{id[0]}, Record: wire.Record{ID: id}})
+		r.store.Respond(r.nodes[s%3].Name, &wire.Message{Kind: wire.Write, Op: shard.Create, Shard: uint64(s),
+			Request: shard.RequestID{id[0]}, Record: shard.Record{ID: id}})
 	}
 	reject := func(*wire.Message) (fake.Action, *wire.Message) {
 		return fake.Reject, &wire.Message{Kind: wire.Error, Code: wire.Busy, Text: "busy"}

@@ -12,7 +12,6 @@ import (
 	"tandem/internal/ndjson"
 	"tandem/shard"
 	"tandem/shard/feed"
-	"tandem/wire"
 )
 
 const (
@@ -69,7 +68,7 @@ func writeFeedLines(out *feedWriter, runs []feed.Lines) error {
 		}
 
 		for i := range run.Copies {
-			out.buffer = api.AppendFeedUser(out.buffer, api.OpCopy, run.Shard, (*wire.Record)(&run.Copies[i]), 0, include)
+			out.buffer = api.AppendFeedUser(out.buffer, api.OpCopy, run.Shard, &run.Copies[i], 0, include)
 			if len(out.buffer) >= writeChunkBytes {
 				if err := flushFeed(out); err != nil {
 					return err
@@ -78,7 +77,7 @@ func writeFeedLines(out *feedWriter, runs []feed.Lines) error {
 		}
 		for i := range run.Writes {
 			e := &run.Writes[i]
-			user := wire.Record(shard.RecordOf(e))
+			user := shard.RecordOf(e)
 			out.buffer = api.AppendFeedUser(out.buffer, writeOps[e.Result], run.Shard, &user, e.Wall, include)
 			if len(out.buffer) >= writeChunkBytes {
 				if err := flushFeed(out); err != nil {

@@ -48,8 +48,8 @@ func rejectWith(code wire.Code, text string, kinds ...wire.Kind) fake.Hook {
 func TestFiltersAsPeopleTypeThem(t *testing.T) {
 	t.Parallel()
 	r, longest := newIndexedRig(t), strings.Repeat("é", api.MaxFilterEmailBytes/2)
-	r.store.Put(wire.Record{ID: "plus", Email: "Ada+news@example.org", Group: 7},
-		wire.Record{ID: "space", Email: "ada news@example.org", Group: -1 << 63}, wire.Record{ID: "long", Email: longest})
+	r.store.Put(shard.Record{ID: "plus", Email: "Ada+news@example.org", Group: 7},
+		shard.Record{ID: "space", Email: "ada news@example.org", Group: -1 << 63}, shard.Record{ID: "long", Email: longest})
 
 	for query, want := range map[string]string{
 		"email=ada+news@example.org": "plus", "email=ADA%2Bnews%40example.org": "plus",
@@ -75,7 +75,7 @@ func TestLinksKeepTheFilter(t *testing.T) {
 	const email = "a+b c&d=e#f%g;h>, <\"é\r\n@example.org"
 	r := newIndexedRig(t)
 	for i := range 200 {
-		r.store.Put(wire.Record{ID: strconv.Itoa(i), Email: []string{email, "other"}[i%2], Group: int64(i % 3)})
+		r.store.Put(shard.Record{ID: strconv.Itoa(i), Email: []string{email, "other"}[i%2], Group: int64(i % 3)})
 	}
 	r.store.MaxPage = 2
 
@@ -188,7 +188,7 @@ func TestTooCommonAnEmail(t *testing.T) {
 	r := newIndexedRig(t)
 	for i, n := 0, 0; n <= shard.MaxEmailMatches; i++ {
 		if s, _ := shard.ShardOf(r.store.Layout, strconv.Itoa(i)); s == 5 {
-			r.store.Put(wire.Record{ID: strconv.Itoa(i), Email: "e"})
+			r.store.Put(shard.Record{ID: strconv.Itoa(i), Email: "e"})
 			n++
 		}
 	}
@@ -206,7 +206,7 @@ func TestALookupDoesNotWaitForLists(t *testing.T) {
 	t.Parallel()
 	r := newIndexedRig(t)
 	r.store.Fill(100)
-	r.store.Put(wire.Record{ID: "ada", Email: "ada@example.org"})
+	r.store.Put(shard.Record{ID: "ada", Email: "ada@example.org"})
 
 	service := *r.service
 	service.slots[router.CostPage] = make(chan struct{})

@@ -29,7 +29,7 @@ func getUser(service *Service, c *call) response {
 	c.wave = router.NextWave(c.wave, 1)
 	limitWave(c.wave, c, deadlineOf(&c.pass))
 	op := &c.wave.Operations[0]
-	op.Message = wire.Message{Kind: wire.Get, Shard: uint64(s), Request: c.requestID, Record: wire.Record{ID: c.pathID}}
+	op.Message = wire.Message{Kind: wire.Get, Shard: uint64(s), Request: c.requestID, Record: shard.Record{ID: c.pathID}}
 	op.Conditions = api.Preconditions{}
 	router.Do(service.Router, c.wave, c.start)
 
@@ -52,7 +52,7 @@ func getUsers(service *Service, c *call) response {
 	lines := make([]batchLine, len(ids))
 	for i, id := range ids {
 		s, _ := shard.ShardOf(service.Router.Layout, id)
-		lines[i] = batchLine{valid: true, kind: getKind, user: wire.Record{ID: id}, shard: s}
+		lines[i] = batchLine{valid: true, kind: getKind, user: shard.Record{ID: id}, shard: s}
 	}
 	executeLines(service, c, lines, firstRound)
 	c.lines = lines

@@ -72,12 +72,12 @@ func TestWrongCountsAreNotCounted(t *testing.T) {
 // TestWrongPagesAreNotShown checks that a node that returns an invalid page is excluded.
 func TestWrongPagesAreNotShown(t *testing.T) {
 	t.Parallel()
-	stranger := wire.Record{ID: "stranger"}
+	stranger := shard.Record{ID: "stranger"}
 	for name, what := range map[string]func(m *wire.Message) *wire.Message{
 		"another kind":  func(m *wire.Message) *wire.Message { return &wire.Message{Kind: wire.Outcome, Record: stranger} },
 		"another shard": func(m *wire.Message) *wire.Message { return &wire.Message{Kind: wire.Page, Shard: m.Shard + 1} },
 		"too many users": func(m *wire.Message) *wire.Message {
-			return &wire.Message{Kind: wire.Page, Shard: m.Shard, Records: slices.Repeat([]wire.Record{stranger},
+			return &wire.Message{Kind: wire.Page, Shard: m.Shard, Records: slices.Repeat([]shard.Record{stranger},
 				int(m.Limit)+1)}
 		},
 	} {
@@ -120,7 +120,7 @@ func TestNoInsertPushesAUserOutOfAWalk(t *testing.T) {
 					r.store.Last++
 					id := "x" + string(api.AppendTag(nil, api.EntityTag{Position: shard.Position{LSN: r.store.Last}})[3:])
 					id = strings.TrimSuffix(id, `"`)
-					r.store.Users[id], r.store.Order = wire.Record{ID: id, Epoch: 1, LSN: r.store.Last}, nil
+					r.store.Users[id], r.store.Order = shard.Record{ID: id, Epoch: 1, LSN: r.store.Last}, nil
 				}
 			}
 			return fake.Respond, nil

@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/internal/api"
-	"tandem/wire"
+	"tandem/shard"
 )
 
 // The gateway keeps no state for an Idempotency-Key. It derives the request id from the key, so a retry has the same id
@@ -52,7 +52,7 @@ func newUserID(key string) string {
 
 // idempotentRequestID returns the request id of a write with an idempotency key. The same key gives different request
 // ids for different users.
-func idempotentRequestID(userID, key string) (id wire.RequestID) {
+func idempotentRequestID(userID, key string) (id shard.RequestID) {
 	sum := sha256.Sum256([]byte(userID + "\x00" + key)) // unambiguous, because no user id contains a NUL
 	copy(id[:], sum[:])
 	return id

@@ -18,8 +18,8 @@ import (
 	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/internal/router"
+	"tandem/shard"
 	"tandem/shard/admit"
-	"tandem/wire"
 )
 
 const (
@@ -218,7 +218,7 @@ func TestOnlyHTTP1GivesAClosedConnectionTime(t *testing.T) {
 	for major, wantAtOnce := range map[int]bool{1: false, 2: true} {
 		request := httptest.NewRequestWithContext(closed, "POST", "/api/user/batch", nil)
 		request.ProtoMajor = major
-		c := newCall(httptest.NewRecorder(), request, "", wire.RequestID{})
+		c := newCall(httptest.NewRecorder(), request, "", shard.RequestID{})
 		uploaded := host.Clock()
 		startAfterBody(c, 0)
 

@@ -35,14 +35,14 @@ type batchLine struct {
 	valid bool   // if false, the line is never sent and result holds its error response
 
 	kind         writeKind // getKind for a get
-	user         wire.Record
+	user         shard.Record
 	fields       uint8 // see wire.Message.Fields
 	shard        int
 	uniqueValues int // how many the user may gain, each of which takes a request to reserve it
 	conditions   api.Preconditions
 
-	hasRandomID bool           // the line names no id, so the gateway chooses one
-	request     wire.RequestID // from the batch's Idempotency-Key, or else zero until the line is sent
+	hasRandomID bool            // the line names no id, so the gateway chooses one
+	request     shard.RequestID // from the batch's Idempotency-Key, or else zero until the line is sent
 
 	round   round
 	chained bool       // an earlier line of the round has the same user
@@ -77,7 +77,7 @@ func deferRivals(constraints []shard.Constraint, lines []batchLine) bool {
 	deferred := map[string]bool{}                    // by user
 	for i := range lines {
 		line, id := &lines[i], lines[i].user.ID
-		for _, v := range unique.Gained(constraints, &shard.Record{}, (*shard.Record)(&line.user)) {
+		for _, v := range unique.Gained(constraints, &shard.Record{}, &line.user) {
 			line.uniqueValues++
 			if first, claimed := claimants[v.Reservation]; !claimed {
 				claimants[v.Reservation] = id
@@ -223,7 +223,7 @@ func lineMessage(line *batchLine) wire.Message {
 	if line.kind == getKind {
 		return wire.Message{Kind: wire.Get, Shard: uint64(line.shard), Record: line.user}
 	}
-	if line.request == (wire.RequestID{}) {
+	if line.request == (shard.RequestID{}) {
 		line.request = uuid.New()
 	}
 	return wire.Message{Kind: wire.Write, Shard: uint64(line.shard), Request: line.request, Op: line.kind.op,

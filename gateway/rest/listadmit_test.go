@@ -20,7 +20,7 @@ const byIndex = "/api/user/count?filter=group=1+name!=x"
 func newCostlyRig(t *testing.T, wasted int, code wire.Code) *rig {
 	r := newRig(t, ample, ample/4)
 	r.store.AddIndexes(shard.GroupIndex)
-	r.store.Put(wire.Record{ID: "a", Name: "a", Group: 1})
+	r.store.Put(shard.Record{ID: "a", Name: "a", Group: 1})
 	for _, node := range r.nodes {
 		node.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 			if m.Kind != wire.Search || len(m.Set) == 0 || m.Wasted > 0 {

@@ -6,7 +6,7 @@ import (
 
 	"tandem/gateway/gatewaytest"
 	"tandem/internal/api"
-	"tandem/wire"
+	"tandem/shard"
 )
 
 // metaOf returns the meta of a user, after checking that its ETag is the header's.
@@ -62,8 +62,8 @@ func TestEveryCallThatReturnsUsersIncludesMeta(t *testing.T) {
 func TestKnownTimesAreShownInMilliseconds(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
-	r.store.Put(wire.Record{ID: "both", Created: 1769851800000, Updated: 1769851800050},
-		wire.Record{ID: "updated", Updated: 1769851800007}, wire.Record{ID: "neither"})
+	r.store.Put(shard.Record{ID: "both", Created: 1769851800000, Updated: 1769851800050},
+		shard.Record{ID: "updated", Updated: 1769851800007}, shard.Record{ID: "neither"})
 	r.store.Fill(0) // makes the feed copy the users
 
 	inFeed := map[string]api.Meta{}
@@ -85,7 +85,7 @@ func TestKnownTimesAreShownInMilliseconds(t *testing.T) {
 func TestLinksKeepInclude(t *testing.T) {
 	t.Parallel()
 	r := newIndexedRig(t)
-	r.store.Put(wire.Record{ID: "a"}, wire.Record{ID: "b"}, wire.Record{ID: "c"})
+	r.store.Put(shard.Record{ID: "a"}, shard.Record{ID: "b"}, shard.Record{ID: "c"})
 
 	for _, query := range []string{"offset=1", "after=", "group=0&after="} {
 		_, links, _ := r.page("/api/user?include=meta&limit=1&" + query)

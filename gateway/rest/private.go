@@ -7,7 +7,6 @@ import (
 	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
-	"tandem/wire"
 )
 
 // includeOf returns what a response may have of each user, given what its request has asked for. Every user that the
@@ -37,17 +36,17 @@ const needsPrivate = " needs a token with the permission private, such as read+p
 func privateBits(c *call) uint8 {
 	switch {
 	case !mayUsePrivate(c.req):
-		return wire.NoPrivate
+		return shard.NoPrivate
 	case c.include.Private:
-		return wire.ErasesPrivate
+		return shard.ErasesPrivate
 	}
 	return 0
 }
 
 // forbiddenWrite returns the rejection of a write that names a private attribute without the permission, or nil. The
 // leader checks that too, but only after a unique value is reserved, which shows whether anyone has it.
-func forbiddenWrite(fields uint8, user *wire.Record, private []string) *response {
-	if fields&wire.NoPrivate == 0 {
+func forbiddenWrite(fields uint8, user *shard.Record, private []string) *response {
+	if fields&shard.NoPrivate == 0 {
 		return nil
 	}
 	if key := attributes.FirstOf(user.Attributes, private); key != "" {

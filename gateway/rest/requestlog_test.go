@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -75,7 +76,7 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 		t.Errorf("found %v", line)
 	}
 	r.nodes[1].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
-		return fake.Reject, &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Times: []uint64{1, 2, 3, 4}}
+		return fake.Reject, &wire.Message{Kind: wire.Outcome, Result: shard.Found, Touched: 1, Times: []uint64{1, 2, 3, 4}}
 	})
 	spent, _ = logOf(t, r, 0, get())[0]["spent"].(map[string]any)
 	if spent["queue"] != 1000.0 || spent["read"] != 2000.0 || spent["backup"] != 3000.0 || spent["disk"] != 4000.0 {

@@ -10,7 +10,6 @@ import (
 	"tandem/gateway/gatewaytest"
 	"tandem/internal/api"
 	"tandem/shard"
-	"tandem/wire"
 )
 
 const ada = `{"id":"13AE742","name":"Ada","email":"ada@example.org","group":7}`
@@ -126,7 +125,7 @@ func TestInvalidBodies(t *testing.T) {
 	}
 	for _, n := range r.nodes {
 		for _, m := range n.Requests() {
-			mayBeMigrated := m.Op == wire.Delete && shard.IsLegacyID(m.Record.ID)
+			mayBeMigrated := m.Op == shard.Delete && shard.IsLegacyID(m.Record.ID)
 			if m.Record.ID != "13AE742" && !mayBeMigrated {
 				t.Errorf("a node was asked %+v", m)
 			}

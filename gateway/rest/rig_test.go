@@ -24,7 +24,6 @@ import (
 	"tandem/internal/proc"
 	"tandem/internal/router"
 	"tandem/shard"
-	"tandem/wire"
 	"tandem/wire/certs"
 )
 
@@ -218,7 +217,7 @@ func serveHandler(t testing.TB, handler http.Handler, plain bool) string {
 	return address
 }
 
-const needed = wire.HasName | wire.HasEmail | wire.HasGroup
+const needed = shard.HasName | shard.HasEmail | shard.HasGroup
 
 // hashed returns a token's hash, as stored in the token file.
 func hashed(token string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(token))) }

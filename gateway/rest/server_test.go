@@ -21,7 +21,7 @@ import (
 	"tandem/gateway/metrics"
 	"tandem/internal/api"
 	"tandem/internal/router"
-	"tandem/wire"
+	"tandem/shard"
 )
 
 // serveAsMain starts the gateway's real server and listener, and returns the address. readTimeout limits the time to
@@ -200,7 +200,7 @@ func TestHTTPEdgeCases(t *testing.T) {
 			[]int{415}},
 	} {
 		r.store.Mutex.Lock()
-		r.store.Users["13AE742"] = wire.Record{ID: "13AE742", Name: "n", Epoch: 1, LSN: 1}
+		r.store.Users["13AE742"] = shard.Record{ID: "13AE742", Name: "n", Epoch: 1, LSN: 1}
 		r.store.Mutex.Unlock()
 		methods := []string{"GET", "GET"}
 		all := talk(t, address, k.text, methods[:len(k.statuses)]...)

@@ -20,6 +20,7 @@ import (
 
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/internal/router"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -160,7 +161,7 @@ func TestTracesReachACollector(t *testing.T) {
 	w.Traces = traces
 	id := r.idLedBy(1, "t")
 	r.nodes[1].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
-		return fake.Reject, &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Times: []uint64{0, 0, 3, 4}}
+		return fake.Reject, &wire.Message{Kind: wire.Outcome, Result: shard.Found, Touched: 1, Times: []uint64{0, 0, 3, 4}}
 	})
 	request := httptest.NewRequest("GET", "/api/user/"+id, nil)
 	request.Header.Set("Traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")

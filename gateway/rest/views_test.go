@@ -22,7 +22,7 @@ func (r *rig) replicas(id string) (leader, backup *fake.Node) {
 }
 
 // requestsOf returns the request ids of the writes that a node was sent.
-func requestsOf(n *fake.Node) (all []wire.RequestID) {
+func requestsOf(n *fake.Node) (all []shard.RequestID) {
 	for _, m := range n.Requests() {
 		if m.Kind == wire.Write {
 			all = append(all, m.Request)

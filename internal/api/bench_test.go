@@ -3,7 +3,7 @@ package api
 import (
 	"testing"
 
-	"tandem/wire"
+	"tandem/shard"
 )
 
 func BenchmarkDecodeUser(b *testing.B) {
@@ -19,7 +19,7 @@ func BenchmarkDecodeUser(b *testing.B) {
 }
 
 func BenchmarkEncodeUser(b *testing.B) {
-	user := &wire.Record{ID: "0198c0de-7a11-7000-8000-0123456789ab", Name: "Ada Lovelace",
+	user := &shard.Record{ID: "0198c0de-7a11-7000-8000-0123456789ab", Name: "Ada Lovelace",
 		Email: "ada.lovelace@example.org", Group: 7}
 	buffer := AppendUser(nil, user, Include{})
 	b.SetBytes(int64(len(buffer)))

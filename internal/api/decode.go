@@ -14,11 +14,10 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/attributes"
-	"tandem/wire"
 )
 
-// The bits for the id and the meta in a set of fields. The other bits are wire.HasName, wire.HasEmail, wire.HasGroup
-// and wire.HasAttributes.
+// The bits for the id and the meta in a set of fields. The other bits are shard.HasName, shard.HasEmail, shard.HasGroup
+// and shard.HasAttributes.
 const (
 	HasID   = 1 << 7
 	hasMeta = 1 << 6
@@ -28,7 +27,7 @@ const (
 var userFields = [...]struct {
 	name string
 	bit  uint8
-}{{"id", HasID}, {"name", wire.HasName}, {"email", wire.HasEmail}, {"group", wire.HasGroup}}
+}{{"id", HasID}, {"name", shard.HasName}, {"email", shard.HasEmail}, {"group", shard.HasGroup}}
 
 // maxSurplusErrors limits how many unknown or repeated fields of a user are reported. Each error is many times as large
 // as its field, and a batch keeps those of all its lines, in the space that it has reserved for their results.
@@ -55,7 +54,7 @@ type UserDecoder struct {
 //
 // The attributes are in normal form, and may be a patch. A meta is ignored.
 func DecodeUser(d *UserDecoder, body []byte, required uint8) (
-	user wire.Record, present uint8, bad []FieldError, err error) {
+	user shard.Record, present uint8, bad []FieldError, err error) {
 	d.buffer = *bytes.NewBuffer(body)
 	dec := &d.decoder
 	dec.Reset(&d.buffer, jsontext.AllowDuplicateNames(true))
@@ -103,7 +102,7 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 		case present&bit != 0:
 			detail = "repeated field"
 		case bit == hasMeta: // ignored, so that a client can send back a user as it has read it
-		case bit == wire.HasAttributes:
+		case bit == shard.HasAttributes:
 			var fault *attributes.Fault
 			user.Attributes, fault = attributes.Normalize(value)
 			if fault != nil {
@@ -144,7 +143,7 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 
 	// Check the fields as a whole. The name and the email share one limit, so both are blamed for exceeding it.
 	missing := required &^ present
-	texts := present & (wire.HasName | wire.HasEmail)
+	texts := present & (shard.HasName | shard.HasEmail)
 	tooLong := shard.CheckText(user.Name, user.Email) != nil
 	for _, field := range userFields {
 		switch {
@@ -162,21 +161,21 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 // user is certain to be too large, it adds that to badFields. The size after a merge is known only to the leader.
 //
 // Many libraries encode an unset map as null, so that removes all attributes only in a declared merge patch.
-func PrepareWrite(op wire.Op, user *wire.Record, present uint8, isMergePatch bool, badFields []FieldError) (
+func PrepareWrite(op shard.Op, user *shard.Record, present uint8, isMergePatch bool, badFields []FieldError) (
 	uint8, []FieldError) {
-	if op == wire.Update {
+	if op == shard.Update {
 		if user.Attributes == attributes.RemoveAll && !isMergePatch {
 			badFields = append(badFields, FieldError{Field: "attributes", Detail: nullAttributesDetail})
 		}
 		if user.Attributes == attributes.KeepAll {
 			user.Attributes = ""
-			present &^= wire.HasAttributes
+			present &^= shard.HasAttributes
 		}
 		return present &^ HasID, badFields
 	}
 
 	user.Attributes = attributes.Whole(user.Attributes)
-	if user.Attributes != "" && shard.RecordText((*shard.Record)(user)) > shard.MaxText {
+	if user.Attributes != "" && shard.RecordText(user) > shard.MaxText {
 		badFields = append(badFields, FieldError{Field: "attributes", Detail: attributes.TooLarge})
 	}
 	return 0, badFields
@@ -188,13 +187,13 @@ func fieldBit(name []byte) uint8 {
 	case "id":
 		return HasID
 	case "name":
-		return wire.HasName
+		return shard.HasName
 	case "email":
-		return wire.HasEmail
+		return shard.HasEmail
 	case "group":
-		return wire.HasGroup
+		return shard.HasGroup
 	case "attributes":
-		return wire.HasAttributes
+		return shard.HasAttributes
 	case "meta":
 		return hasMeta
 	}
@@ -202,8 +201,8 @@ func fieldBit(name []byte) uint8 {
 }
 
 // setField stores a JSON value in the field with the given bit. It returns why the value is invalid, or "".
-func setField(user *wire.Record, bit uint8, value jsontext.Value) string {
-	if bit == wire.HasGroup {
+func setField(user *shard.Record, bit uint8, value jsontext.Value) string {
+	if bit == shard.HasGroup {
 		group, err := strconv.ParseInt(string(value), 10, 64)
 		if err != nil {
 			if _, err := strconv.ParseInt(strings.Trim(string(value), `"`), 10, 64); err == nil {
@@ -234,9 +233,9 @@ func setField(user *wire.Record, bit uint8, value jsontext.Value) string {
 	switch bit {
 	case HasID:
 		user.ID = string(text)
-	case wire.HasName:
+	case shard.HasName:
 		user.Name = string(text)
-	case wire.HasEmail:
+	case shard.HasEmail:
 		user.Email = string(text)
 	}
 	return ""

@@ -9,6 +9,7 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
+	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/wire"
 )
@@ -109,7 +110,7 @@ func DecodeFeedLine(text []byte) (FeedLine, error) {
 // line has no time. The user always has its id. For example:
 //
 //	{"op":"delete","shard":3,"epoch":1,"lsn":42,"time":"2026-01-31T09:30:00.000Z","user":{"id":"ada"}}
-func AppendFeedUser(b []byte, op string, shard int, r *wire.Record, wall int64, include Include) []byte {
+func AppendFeedUser(b []byte, op string, shard int, r *shard.Record, wall int64, include Include) []byte {
 	b = append(append(b, `{"op":"`...), op...)
 	b = strconv.AppendInt(append(b, `","shard":`...), int64(shard), 10)
 	b = strconv.AppendUint(append(b, `,"epoch":`...), r.Epoch, 10)

@@ -9,14 +9,14 @@ import (
 
 	"github.com/go-json-experiment/json"
 
-	"tandem/wire"
+	"tandem/shard"
 )
 
-var feedUser = wire.Record{ID: "0b8f3c1e-5a57-4f0b-9d53-0e6f4c7a1b22", Name: "Ada Lovelace é", Email: "ada@example.org",
+var feedUser = shard.Record{ID: "0b8f3c1e-5a57-4f0b-9d53-0e6f4c7a1b22", Name: "Ada Lovelace é", Email: "ada@example.org",
 	Group: math.MinInt64, Epoch: 7, LSN: 1042}
 
 // extendedUser has times, and attributes that look like the rest of a line.
-var extendedUser = wire.Record{ID: feedUser.ID, Name: feedUser.Name, Email: feedUser.Email, Group: feedUser.Group,
+var extendedUser = shard.Record{ID: feedUser.ID, Name: feedUser.Name, Email: feedUser.Email, Group: feedUser.Group,
 	Epoch: 7, LSN: 1042, Created: 1, Updated: 1790000000123, Attributes: `{"a":{"n":1.0},"etag":"\"1-2\"","b":[null]}`}
 
 // releasedLine is from a gateway of release 9d73a358.
@@ -26,7 +26,7 @@ const releasedLine = `{"op":"copy","shard":3,"epoch":7,"lsn":9,"user":{"id":"a",
 func ordinaryLines() [][]byte {
 	lines := [][]byte{[]byte(releasedLine)}
 	for _, op := range []string{OpCopy, OpCreate, OpDelete} {
-		for _, user := range []wire.Record{feedUser, extendedUser, {ID: "a", Updated: 1}} {
+		for _, user := range []shard.Record{feedUser, extendedUser, {ID: "a", Updated: 1}} {
 			lines = append(lines, AppendFeedUser(nil, op, 3, &user, 1790000000123, Include{TagSuffix: "-0123abcd"}))
 		}
 	}
@@ -55,7 +55,7 @@ func TestFeedLinesRoundTrip(t *testing.T) {
 			FeedLine{Op: OpUpdate, Epoch: 7, LSN: 1042, Time: at, User: user, Meta: meta}},
 		{AppendFeedUser(nil, OpDelete, 0, &feedUser, at.UnixMilli(), Include{}),
 			FeedLine{Op: OpDelete, Epoch: 7, LSN: 1042, Time: at, User: User{ID: user.ID}}},
-		{AppendFeedUser(nil, OpCopy, 0, &wire.Record{Name: "\"\\\n\x00"}, 0, Include{}),
+		{AppendFeedUser(nil, OpCopy, 0, &shard.Record{Name: "\"\\\n\x00"}, 0, Include{}),
 			FeedLine{Op: OpCopy, User: User{Name: "\"\\\n\x00"}, Meta: Meta{ETag: `"0-0"`}}},
 		{AppendFeedReset(nil, 5), FeedLine{Op: OpReset, Shard: 5}},
 		{AppendFeedCheckpoint(nil, checkpoint), checkpoint},

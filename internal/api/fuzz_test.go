@@ -11,7 +11,6 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/attributes"
-	"tandem/wire"
 )
 
 // FuzzUser checks that the decoder agrees with encoding/json on what is valid JSON, and that accepted users round-trip.
@@ -25,7 +24,7 @@ func FuzzUser(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte, create bool) {
 		required := uint8(HasID)
 		if create {
-			required = wire.HasName | wire.HasEmail | wire.HasGroup
+			required = shard.HasName | shard.HasEmail | shard.HasGroup
 		}
 		user, have, bad, err := DecodeUser(&UserDecoder{}, body, required)
 		switch {

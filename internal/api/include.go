@@ -8,15 +8,15 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"tandem/shard"
 	"tandem/shard/attributes"
-	"tandem/wire"
 )
 
 // Include says what a response has of each user. The zero value is the whole user, without its meta.
 type Include struct {
 	Meta    bool
 	Private bool             // the request asks for the private attributes
-	Omit    uint8            // the fields to leave out: HasID, wire.HasName, wire.HasEmail and wire.HasGroup
+	Omit    uint8            // the fields to leave out: HasID, shard.HasName, shard.HasEmail and shard.HasGroup
 	Paths   attributes.Paths // the selected attributes; nil for all
 
 	// These come from the cluster, not from the request.
@@ -66,7 +66,7 @@ func ParseFields(list string) (Include, []FieldError) {
 		return Include{}, []FieldError{{"fields", fmt.Sprintf("expected at most %d bytes", maxFieldsBytes)}}
 	}
 
-	include := Include{Omit: HasID | wire.HasName | wire.HasEmail | wire.HasGroup}
+	include := Include{Omit: HasID | shard.HasName | shard.HasEmail | shard.HasGroup}
 	user := attributes.Paths{"attributes": {}} // the paths start at the user, so that all attributes can be selected
 	for rest, more := list, true; more; {
 		match := nextField.FindStringSubmatch(rest)

@@ -4,11 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/wire"
+	"tandem/shard"
 )
 
 func TestFieldsSelectPartsOfAUser(t *testing.T) {
-	user := wire.Record{ID: "a", Name: "Ada", Group: 7, Epoch: 1, LSN: 2,
+	user := shard.Record{ID: "a", Name: "Ada", Group: 7, Epoch: 1, LSN: 2,
 		Attributes: `{"home":{"city":"Oslo","zip":1e400},"pin":{"n":1},"a.b,\"":true,"é":[1]}`}
 
 	for list, want := range map[string]string{

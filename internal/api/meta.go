@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"tandem/shard"
-	"tandem/wire"
 )
 
 // Meta is what the cluster records about a user. The times are in wire.TimeFormat, and empty if they are unknown.
@@ -23,7 +22,7 @@ const metaBytes = 120
 // appendMeta appends the members of a user's Meta, without braces. For example:
 //
 //	"etag":"\"1-42\"","created":"2026-01-31T09:30:00.000Z","updated":"2026-01-31T09:30:00.000Z"
-func appendMeta(b []byte, r *wire.Record, tagSuffix string) []byte {
+func appendMeta(b []byte, r *shard.Record, tagSuffix string) []byte {
 	b = strconv.AppendUint(append(b, `"etag":"\"`...), r.Epoch, 10)
 	b = strconv.AppendUint(append(b, '-'), r.LSN, 10)
 	b = append(append(b, tagSuffix...), `\""`...)

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"tandem/shard"
-	"tandem/wire"
 )
 
 func TestPrevPastTheEnd(t *testing.T) {
@@ -44,7 +43,7 @@ func TestIDsInBodies(t *testing.T) {
 	}
 }
 
-const needed = wire.HasName | wire.HasEmail | wire.HasGroup
+const needed = shard.HasName | shard.HasEmail | shard.HasGroup
 
 func TestMalformedJSON(t *testing.T) {
 	for body, at := range map[string]string{
@@ -97,8 +96,8 @@ func TestSchema(t *testing.T) {
 }
 
 func TestFieldsOfAnUpdate(t *testing.T) {
-	for body, want := range map[string]uint8{`{"id":"a"}`: 0, `{"id":"a","name":"n"}`: wire.HasName,
-		`{"email":"e","id":"a"}`: wire.HasEmail, `{"id":"a","group":0}`: wire.HasGroup,
+	for body, want := range map[string]uint8{`{"id":"a"}`: 0, `{"id":"a","name":"n"}`: shard.HasName,
+		`{"email":"e","id":"a"}`: shard.HasEmail, `{"id":"a","group":0}`: shard.HasGroup,
 		`{"id":"a","group":1,"name":"n","email":"e"}`: needed} {
 		user, have, bad, err := DecodeUser(&UserDecoder{}, []byte(body), HasID)
 		if err != nil || bad != nil || have&^HasID != want || user.ID != "a" {
@@ -112,7 +111,7 @@ func TestFieldsOfAnUpdate(t *testing.T) {
 
 func TestTextSurvives(t *testing.T) {
 	for _, text := range []string{"", "é", "日本語", "😀", `"\/`, "a\x00b\n\t\u2028<>&", strings.Repeat("x", 5000)} {
-		want := wire.Record{ID: "a", Name: text, Email: text, Group: -1 << 63}
+		want := shard.Record{ID: "a", Name: text, Email: text, Group: -1 << 63}
 		user, _, bad, err := DecodeUser(&UserDecoder{}, AppendUser(nil, &want, Include{}), needed)
 		if err != nil || bad != nil || user != want {
 			t.Errorf("%q: %+v %v %v", text, user, bad, err)

@@ -9,7 +9,6 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/attributes"
-	"tandem/wire"
 )
 
 // User is the JSON form of a user, for clients. The gateway uses DecodeUser and AppendUser instead.
@@ -31,12 +30,12 @@ func SameUser(a, b *User) bool {
 }
 
 // RecordOf converts a user for AppendUser. It leaves out the meta.
-func RecordOf(u *User) *wire.Record {
-	return &wire.Record{ID: u.ID, Name: u.Name, Email: u.Email, Group: u.Group, Attributes: string(u.Attributes)}
+func RecordOf(u *User) *shard.Record {
+	return &shard.Record{ID: u.ID, Name: u.Name, Email: u.Email, Group: u.Group, Attributes: string(u.Attributes)}
 }
 
 // AppendUser appends a user as JSON.
-func AppendUser(b []byte, r *wire.Record, include Include) []byte {
+func AppendUser(b []byte, r *shard.Record, include Include) []byte {
 	start := len(b)
 	b = attributes.AppendSelected(appendFields(b, r, include.Omit), attributesName, r.Attributes, include.Paths,
 		include.Hidden)
@@ -59,24 +58,24 @@ func closeObject(b []byte, start int) []byte {
 
 // appendFields appends those of a user's four fields that are not omitted, for closeObject. Stored text is always valid
 // UTF-8; any invalid byte would be replaced.
-func appendFields(b []byte, r *wire.Record, omit uint8) []byte {
+func appendFields(b []byte, r *shard.Record, omit uint8) []byte {
 	if omit&HasID == 0 {
 		b, _ = jsontext.AppendQuote(append(b, `,"id":`...), r.ID)
 	}
-	if omit&wire.HasName == 0 {
+	if omit&shard.HasName == 0 {
 		b, _ = jsontext.AppendQuote(append(b, `,"name":`...), r.Name)
 	}
-	if omit&wire.HasEmail == 0 {
+	if omit&shard.HasEmail == 0 {
 		b, _ = jsontext.AppendQuote(append(b, `,"email":`...), r.Email)
 	}
-	if omit&wire.HasGroup == 0 {
+	if omit&shard.HasGroup == 0 {
 		b = strconv.AppendInt(append(b, `,"group":`...), r.Group, 10)
 	}
 	return b
 }
 
 // EncodePage returns users as a JSON array, and the id of the last one, which is "" for an empty page.
-func EncodePage(users []wire.Record, include Include) (body []byte, lastID string) {
+func EncodePage(users []shard.Record, include Include) (body []byte, lastID string) {
 	overhead := 80 // estimated bytes per user for field names, punctuation and the group
 	if include.Meta {
 		overhead += metaBytes
@@ -84,7 +83,7 @@ func EncodePage(users []wire.Record, include Include) (body []byte, lastID strin
 
 	size := 0
 	for i := range users {
-		size += len(users[i].ID) + shard.RecordText((*shard.Record)(&users[i])) + overhead
+		size += len(users[i].ID) + shard.RecordText(&users[i]) + overhead
 	}
 
 	body = append(make([]byte, 0, size), '[')

@@ -15,7 +15,7 @@ import (
 var inMeta = []string{"Epoch", "LSN", "Created", "Updated"}
 
 // checkEveryField fails the test unless a user and its meta have all fields of a record.
-func checkEveryField(t *testing.T, step string, user User, meta Meta, want wire.Record) {
+func checkEveryField(t *testing.T, step string, user User, meta Meta, want shard.Record) {
 	t.Helper()
 	tag := AppendTag(nil, EntityTag{Position: shard.Position{Epoch: want.Epoch, LSN: want.LSN}})
 
@@ -25,7 +25,7 @@ func checkEveryField(t *testing.T, step string, user User, meta Meta, want wire.
 }
 
 func TestJSONKeepsEveryFieldOfAUser(t *testing.T) {
-	record := fieldtest.Filled[wire.Record]()
+	record := fieldtest.Filled[shard.Record]()
 	body := AppendUser(nil, &record, Include{Meta: true})
 
 	var user User
@@ -43,7 +43,7 @@ func TestJSONKeepsEveryFieldOfAUser(t *testing.T) {
 }
 
 func TestFeedKeepsEveryFieldOfAUser(t *testing.T) {
-	record := fieldtest.Filled[wire.Record]()
+	record := fieldtest.Filled[shard.Record]()
 
 	for _, op := range []string{OpCopy, OpCreate, OpUpdate} {
 		text := AppendFeedUser(nil, op, 0, &record, 1, Include{})

@@ -29,7 +29,7 @@ func ReadChanges(router *Router, queries []feed.Query) []feed.Reply {
 			indexes = append(indexes, nil)
 		}
 
-		cursor := wire.Cursor{Shard: uint64(q.Shard), Origin: q.Origin, After: wire.LogPosition(q.After)}
+		cursor := wire.Cursor{Shard: uint64(q.Shard), Origin: q.Origin, After: q.After}
 		frames[i].message.Cursors = append(frames[i].message.Cursors, cursor)
 		indexes[i] = append(indexes[i], k)
 	}
@@ -52,11 +52,7 @@ func splitEvents(node string, cursors []wire.Cursor, got reply) []feed.Reply {
 	var runs []wire.Run
 	var entries []shard.Entry
 	if got.err == nil {
-		runs = got.message.Runs
-		entries = make([]shard.Entry, len(got.message.Entries))
-		for i := range entries {
-			entries[i] = shard.Entry(got.message.Entries[i])
-		}
+		runs, entries = got.message.Runs, slices.Clone(got.message.Entries)
 	}
 
 	replies := make([]feed.Reply, 0, len(cursors))
@@ -65,9 +61,9 @@ func splitEvents(node string, cursors []wire.Cursor, got reply) []feed.Reply {
 			break
 		}
 
-		reply := feed.Reply{Changes: shard.Changes{State: run.State, From: shard.Position(run.From),
-			Horizon: shard.Position(run.Horizon), Entries: entries[:run.Count]}}
-		if run.State == wire.RunUnavailable {
+		reply := feed.Reply{Changes: shard.Changes{State: run.State, From: run.From,
+			Horizon: run.Horizon, Entries: entries[:run.Count]}}
+		if run.State == shard.ChangesUnavailable {
 			reply.Reason = node + ": " + got.message.Text
 		}
 		replies = append(replies, reply)
@@ -101,10 +97,5 @@ func ReadFeedPage(router *Router, q *feed.PageQuery) feed.Page {
 		return feed.Page{Reason: sent.nodes[q.Node].Name + " did not return the requested page of users"}
 	}
 
-	users := make([]shard.Record, len(page.Records))
-	for i := range users {
-		users[i] = shard.Record(page.Records[i])
-	}
-
-	return feed.Page{Users: users, Reflects: shard.Position{Epoch: page.LastEpoch, LSN: page.LSN}}
+	return feed.Page{Users: page.Records, Reflects: shard.Position{Epoch: page.LastEpoch, LSN: page.LSN}}
 }

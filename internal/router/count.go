@@ -21,7 +21,7 @@ type ShardCounts struct {
 	counts []uint64     // by shard: the number of users
 	nodes  []int        // by shard: the node that reported the count
 
-	users map[uint64][]wire.Record // by shard: the matching users, if the node sent them with the count
+	users map[uint64][]shard.Record // by shard: the matching users, if the node sent them with the count
 }
 
 func newShardCounts(shards int, filter shard.Filter) ShardCounts {
@@ -29,7 +29,7 @@ func newShardCounts(shards int, filter shard.Filter) ShardCounts {
 		filter: filter,
 		counts: make([]uint64, shards),
 		nodes:  make([]int, shards),
-		users:  map[uint64][]wire.Record{},
+		users:  map[uint64][]shard.Record{},
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 // ReadErasures returns at most limit erasures of shard s that are later than a position, from either replica. Each has
 // its hash as its name.
-func ReadErasures(router *Router, s int, after shard.Position, limit int) (erasures []wire.Record, err error) {
+func ReadErasures(router *Router, s int, after shard.Position, limit int) (erasures []shard.Record, err error) {
 	view := router.Views.Load().Views[s]
 	m := &wire.Message{Kind: wire.Erasures, Shard: uint64(s), Epoch: after.Epoch, LSN: after.LSN, Limit: uint64(limit)}
 

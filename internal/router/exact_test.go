@@ -166,7 +166,7 @@ func (w *queryWorld) newVersion(id string) person {
 
 // put stores a version of a user. The name is its number, by which a listed user is traced back to it.
 func (w *queryWorld) put(p person) {
-	user := wire.Record{ID: p.id, Name: strconv.Itoa(len(w.versions[p.id])), Email: p.email, Group: p.group}
+	user := shard.Record{ID: p.id, Name: strconv.Itoa(len(w.versions[p.id])), Email: p.email, Group: p.group}
 	if p.score > 0 {
 		user.Attributes = fmt.Sprintf(`{"score":%d}`, p.score)
 	}
@@ -424,7 +424,7 @@ func (w *queryWorld) execute(node string, m *wire.Message) *wire.Message {
 // searchShards responds like a node that searches several shards by indexes (rule R109). It walks some way along the
 // query's order, and then some way along the stored one, where it keeps only the best matches.
 func (w *queryWorld) searchShards(m *wire.Message, givesUp bool) *wire.Message {
-	q := search.Query(*m.Selection)
+	q := *m.Selection
 	matcher := search.NewMatcher(&q)
 	hits := &wire.Message{Kind: wire.Hits, Shard: m.Set[0], After: m.After, Rank: q.Above, More: true,
 		Wasted: uint64(w.random.IntN(search.CheapWork(1) / 2))}
@@ -437,7 +437,7 @@ func (w *queryWorld) searchShards(m *wire.Message, givesUp bool) *wire.Message {
 	for _, s := range m.Set {
 		for _, user := range w.store.Ordered(int(s)) {
 			follows := bytes.Compare(storedRank(w.store.Layout, user.ID), start) > 0
-			if follows && search.Matches(matcher, (*shard.Record)(&user)) {
+			if follows && search.Matches(matcher, &user) {
 				left = append(left, ranked{bytes.Clone(matcher.Rank), user})
 			}
 		}

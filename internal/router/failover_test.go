@@ -216,9 +216,9 @@ func testFailover(t *testing.T, how string, notified bool) {
 		return fake.Respond, nil
 	})
 	w := NextWave(nil, 1)
-	w.Operations[0].Message = wire.Message{Kind: wire.Write, Shard: uint64(s), Request: wire.RequestID{1}, Op: wire.Create,
-		Record: wire.Record{ID: id, Name: "n", Email: "e", Group: 1}}
-	if got := Do(r.router, w, host.Clock())[0].Outcome; got.Err != nil || got.Message.Result != wire.Created {
+	w.Operations[0].Message = wire.Message{Kind: wire.Write, Shard: uint64(s), Request: shard.RequestID{1}, Op: shard.Create,
+		Record: shard.Record{ID: id, Name: "n", Email: "e", Group: 1}}
+	if got := Do(r.router, w, host.Clock())[0].Outcome; got.Err != nil || got.Message.Result != shard.Created {
 		t.Fatalf("got %+v, %v; want the result Created", got.Message, got.Err)
 	}
 	toLeader, all := writeIDs(leader), append(writeIDs(leader), writeIDs(backup)...)

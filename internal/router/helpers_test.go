@@ -44,7 +44,7 @@ func awaitLinks(t testing.TB, nodes *Router, node int, up bool) {
 }
 
 // writeIDs returns the request ids of the writes that a node has received.
-func writeIDs(n *fake.Node) (all []wire.RequestID) {
+func writeIDs(n *fake.Node) (all []shard.RequestID) {
 	for _, m := range n.Requests() {
 		if m.Kind == wire.Write {
 			all = append(all, m.Request)

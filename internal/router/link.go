@@ -49,8 +49,8 @@ type request struct {
 	progress   chan<- struct{}    // for a list: signaled for each partial response
 
 	// The link sets the following fields.
-	written int64         // when the frame was encoded
-	records []wire.Record // the records of the partial list responses received so far
+	written int64          // when the frame was encoded
+	records []shard.Record // the records of the partial list responses received so far
 }
 
 // replyTo identifies the operation of a Wave that sent a request, its step, and the node that the request went to.

@@ -120,14 +120,14 @@ func TestLatestPongSetsClockOffset(t *testing.T) {
 	link := testLink()
 	link.tick = time.Hour // no heartbeat
 	theirs, ended := connectLink(t, link, fake.ClockOffset)
-	in, shared := bufio.NewReader(theirs), &wire.Message{Kind: wire.Write, Op: wire.Delete,
-		Record: wire.Record{ID: "a"}, Deadline: 1000}
+	in, shared := bufio.NewReader(theirs), &wire.Message{Kind: wire.Write, Op: shard.Delete,
+		Record: shard.Record{ID: "a"}, Deadline: 1000}
 	for _, ahead := range []int64{fake.ClockOffset, 3 * fake.ClockOffset, -fake.ClockOffset, 2 * fake.ClockOffset} {
 		r := request{message: shared, reply: make(chan reply, 1)}
 		if ahead != fake.ClockOffset {
 			link.requests <- r
 			pong := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Pong, Clock: host.Clock() + ahead})
-			outcome := &wire.Message{Kind: wire.Outcome, ID: readOne(t, in).ID, Result: wire.Deleted, Clock: 9 * fake.ClockOffset}
+			outcome := &wire.Message{Kind: wire.Outcome, ID: readOne(t, in).ID, Result: shard.Deleted, Clock: 9 * fake.ClockOffset}
 			if _, err := theirs.Write(wire.NewCodec().AppendFrame(pong, outcome)); err != nil {
 				t.Fatal(err)
 			}
@@ -202,7 +202,7 @@ func TestBrokenConnectionFailsPendingRequests(t *testing.T) {
 	link := testLink()
 	link.tick = time.Hour // no heartbeat
 	theirs, ended := connectLink(t, link, 0)
-	r := request{message: &wire.Message{Kind: wire.Get, Record: wire.Record{ID: "a"}}, reply: make(chan reply, 1)}
+	r := request{message: &wire.Message{Kind: wire.Get, Record: shard.Record{ID: "a"}}, reply: make(chan reply, 1)}
 	link.requests <- r
 	readOne(t, bufio.NewReader(theirs))
 	theirs.Close()
@@ -230,7 +230,7 @@ func TestPingTimeoutFailsPendingRequests(t *testing.T) {
 	theirs, ended := connectLink(t, link, 0)
 	replies := make(chan reply, 3)
 	for range cap(replies) {
-		link.requests <- request{message: &wire.Message{Kind: wire.Get, Record: wire.Record{ID: "a"}}, reply: replies}
+		link.requests <- request{message: &wire.Message{Kind: wire.Get, Record: shard.Record{ID: "a"}}, reply: replies}
 	}
 	go func() { _, _ = io.Copy(io.Discard, theirs) }()
 	for range cap(replies) {
@@ -332,7 +332,7 @@ func TestEndlessListResponseIsCutOff(t *testing.T) {
 	ask := &wire.Message{Kind: wire.List, Shard: 3, Limit: 4}
 	r := request{message: ask}
 	for i := range 3 {
-		page := &wire.Message{Kind: wire.Page, Shard: 3, More: true, Records: make([]wire.Record, 2)}
+		page := &wire.Message{Kind: wire.Page, Shard: 3, More: true, Records: make([]shard.Record, 2)}
 		complete := mergePage(&r, page)
 		if complete != (i == 2) || len(page.Records) != 2*(i+1) {
 			t.Errorf("page %d: got complete = %v with %d users, want %v with %d",

@@ -109,7 +109,7 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 // total is the number of selected users. For each shard that was read, total includes the count that came with
 // the page rather than the older count in c, so that total is consistent with the page.
 func ReadPage(router *Router, frames []NodeFrame, c ShardCounts, limit uint64, deadline int64, cancel <-chan struct{}) (
-	users []wire.Record, total uint64, failed int, err error) {
+	users []shard.Record, total uint64, failed int, err error) {
 	responses := pagesFromCounts(frames, c)
 	if len(responses) < len(frames) {
 		responses, failed, err = awaitAll(router, sendFrames(router, frames), deadline, cancel)
@@ -167,5 +167,5 @@ func newQuery(plain, filtered wire.Kind, f shard.Filter) *wire.Message {
 	if f.Fields == 0 {
 		return &wire.Message{Kind: plain}
 	}
-	return &wire.Message{Kind: filtered, Fields: f.Fields, Record: wire.Record{Email: f.Email, Group: f.Group}}
+	return &wire.Message{Kind: filtered, Fields: f.Fields, Record: shard.Record{Email: f.Email, Group: f.Group}}
 }

@@ -12,16 +12,16 @@ import (
 func TestUsersThatComeWithTheirCountNeedNoSecondRequest(t *testing.T) {
 	set := &ViewSet{Nodes: make([]Node, 1)}
 	frames := []NodeFrame{{message: &wire.Message{Set: []uint64{0, 1, 2}}}}
-	users := []wire.Record{{ID: "a"}, {ID: "b"}, {ID: "c"}}
-	count := func(records []wire.Record) (ShardCounts, error) {
+	users := []shard.Record{{ID: "a"}, {ID: "b"}, {ID: "c"}}
+	count := func(records []shard.Record) (ShardCounts, error) {
 		c := ShardCounts{filter: shard.Filter{Fields: shard.HasEmail}, counts: make([]uint64, 3), nodes: make([]int, 3),
-			users: map[uint64][]wire.Record{}}
+			users: map[uint64][]shard.Record{}}
 		_, err := addCounts(set, &c, frames, []*wire.Message{{Kind: wire.Matches, Records: records,
 			Counts: []wire.ShardCount{{Shard: 0, Users: 2}, {Shard: 1}, {Shard: 2, Users: 1}}}})
 		return c, err
 	}
 
-	for _, wrong := range [][]wire.Record{users[:1], users[:2], append(users, users[0])} {
+	for _, wrong := range [][]shard.Record{users[:1], users[:2], append(users, users[0])} {
 		if _, err := count(wrong); err == nil {
 			t.Errorf("%d users were accepted for a count of 3", len(wrong))
 		}

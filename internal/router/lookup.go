@@ -71,9 +71,9 @@ func finishLookup(router *Router, j *Job) error {
 		found = append(found, user.ID)
 
 		if q.Search.Order != "" { // the matcher has applied the cursor
-			page = append(page, ranked{rank: bytes.Clone(matcher.Rank), user: wire.Record(user)})
+			page = append(page, ranked{rank: bytes.Clone(matcher.Rank), user: user})
 		} else if rank := storedRank(router.Layout, user.ID); q.Offset == 0 && bytes.Compare(rank, cursor) > 0 {
-			page = append(page, ranked{rank: rank, user: wire.Record(user)})
+			page = append(page, ranked{rank: rank, user: user})
 		}
 	}
 	j.Result.Total += uint64(len(found))
@@ -114,8 +114,8 @@ func hasAlternatives(p *plan) bool {
 func usersRead(users []shard.Record, w *Wave, withFormer bool) []shard.Record {
 	for i := range w.Operations {
 		op := &w.Operations[i]
-		if op.Outcome.Message.Result == wire.Found {
-			users = append(users, shard.Record(op.Outcome.Message.Record))
+		if op.Outcome.Message.Result == shard.Found {
+			users = append(users, op.Outcome.Message.Record)
 		}
 		if withFormer && op.unique != nil {
 			users = append(users, unique.FormerOwners(&op.unique.job)...)
@@ -153,7 +153,7 @@ func finishRechecks(_ *Router, j *Job) error {
 	if err := checkLookups(&j.Result, w); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(w.Operations, func(op Operation) bool { return op.Outcome.Message.Result == wire.Mismatch }) {
+	if !slices.ContainsFunc(w.Operations, func(op Operation) bool { return op.Outcome.Message.Result == shard.Mismatch }) {
 		return nil
 	}
 
@@ -174,7 +174,7 @@ func checkLookups(result *Result, w *Wave) error {
 		if op.Outcome.Err != nil {
 			return op.Outcome.Err
 		}
-		if op.Outcome.Message.Result == wire.Unreserved { // the constraint is not verified
+		if op.Outcome.Message.Result == shard.Unreserved { // the constraint is not verified
 			return errUnsuitable
 		}
 

@@ -16,14 +16,14 @@ import (
 // alternative is one way for the user ada to satisfy a filter.
 type alternative struct {
 	field, value string // the unique value that it takes, if any
-	user         wire.Record
+	user         shard.Record
 }
 
 var (
-	firstEmail  = alternative{"email", "a", wire.Record{ID: "ada", Email: "a"}}
-	secondEmail = alternative{"email", "b", wire.Record{ID: "ada", Email: "b"}}
-	nickname    = alternative{"attributes.nick", "c", wire.Record{ID: "ada", Attributes: `{"nick":"c"}`}}
-	seventh     = alternative{user: wire.Record{ID: "ada", Group: 7}}
+	firstEmail  = alternative{"email", "a", shard.Record{ID: "ada", Email: "a"}}
+	secondEmail = alternative{"email", "b", shard.Record{ID: "ada", Email: "b"}}
+	nickname    = alternative{"attributes.nick", "c", shard.Record{ID: "ada", Attributes: `{"nick":"c"}`}}
+	seventh     = alternative{user: shard.Record{ID: "ada", Group: 7}}
 )
 
 func newAlternativesRig(t *testing.T) *uniqueRig {
@@ -43,15 +43,15 @@ func (r *uniqueRig) reserve(a alternative, user string) bool {
 	id := shard.ReservationID(a.field, a.value)
 	s, _ := shard.ShardOf(r.store.Layout, id)
 	leader := r.nodes[r.store.Views[s].Leader].Name
-	m := wire.Message{Kind: wire.Get, Shard: uint64(s), Record: wire.Record{ID: id},
+	m := wire.Message{Kind: wire.Get, Shard: uint64(s), Record: shard.Record{ID: id},
 		Revision: r.router.Views.Load().Constraints.Revision}
 	if a.field == "" || r.store.Respond(leader, &m).Record.Name == user {
 		return false
 	}
 
-	m.Kind, m.Op, m.Record.Name = wire.Write, wire.Reserve, user
-	if r.store.Respond(leader, &m).Result == wire.Exists {
-		m.Match.Kind = wire.AnyVersion
+	m.Kind, m.Op, m.Record.Name = wire.Write, shard.Reserve, user
+	if r.store.Respond(leader, &m).Result == shard.Exists {
+		m.Match.Kind = shard.AnyVersion
 		r.store.Respond(leader, &m)
 	}
 

@@ -48,7 +48,7 @@ func startScan(l shard.Layout, j *Job) {
 
 // advanceScan advances a scan by the responses of an exchange. It returns their users, even with an error. failed is
 // then the index of the frame that caused it.
-func advanceScan(progress *scan, got endedExchange) (users []wire.Record, failed int, err error) {
+func advanceScan(progress *scan, got endedExchange) (users []shard.Record, failed int, err error) {
 	for i, hits := range got.responses {
 		m := got.frames[i].message
 		if !answers(hits, m) {
@@ -118,7 +118,7 @@ func firstUnfinished(progress *scan) (first int, found bool) {
 }
 
 // addMatch adds a user to a scan. It copies the texts, which share their memory with the whole frame.
-func addMatch(progress *scan, user wire.Record, rank []byte) {
+func addMatch(progress *scan, user shard.Record, rank []byte) {
 	for _, text := range [...]*string{&user.ID, &user.Name, &user.Email, &user.Attributes} {
 		*text = strings.Clone(*text)
 	}

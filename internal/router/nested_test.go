@@ -24,7 +24,7 @@ func (r *uniqueRig) withLogins(id string) Operation {
 		s, _ := shard.ShardOf(r.store.Layout, shard.ReservationID(name, strconv.Itoa(i)))
 		ledBy[r.store.Views[s].Leader] = strconv.Itoa(i)
 	}
-	op := r.write(wire.Create, id, r.email)
+	op := r.write(shard.Create, id, r.email)
 	op.Message.Record.Attributes = `{"logins":["` + ledBy[1] + `","` + ledBy[2] + `"]}`
 
 	return op
@@ -38,7 +38,7 @@ func TestReservationsAreRequestedTogether(t *testing.T) {
 	for _, n := range r.nodes {
 		arrived.Add(1)
 		n.SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
-			if m.Op == wire.Reserve {
+			if m.Op == shard.Reserve {
 				arrived.Done()
 				arrived.Wait()
 			}
@@ -46,14 +46,14 @@ func TestReservationsAreRequestedTogether(t *testing.T) {
 		})
 	}
 
-	r.must(wire.Created, op)
+	r.must(shard.Created, op)
 }
 
 func TestAFailedReservationLeavesNoDoubt(t *testing.T) {
 	r := newUniqueRig(t, ample)
 	op := r.withLogins(r.ada)
 	r.nodes[2].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
-		if m.Op != wire.Reserve {
+		if m.Op != shard.Reserve {
 			return fake.Respond, nil
 		}
 		close(r.cancel)
@@ -73,8 +73,8 @@ func TestAFailedReservationLeavesNoDoubt(t *testing.T) {
 func TestALeaderThatNamesOneTokenAtATimeGetsAll(t *testing.T) {
 	r := newUniqueRig(t, ample)
 	op := r.withLogins(r.ada)
-	op.Message.Op = wire.Replace
+	op.Message.Op = shard.Replace
 
-	r.must(wire.Created, op)
+	r.must(shard.Created, op)
 	r.mustFind(r.ada)
 }

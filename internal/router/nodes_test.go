@@ -78,19 +78,19 @@ func TestRejectionAfterAMoveAwaitsTheEarlierAttempt(t *testing.T) {
 		gate: gateWith(0), metrics: NoMetrics()}
 
 	go func() {
-		respond := func(r request, result wire.Result) {
+		respond := func(r request, result shard.Result) {
 			r.reply <- reply{message: &wire.Message{Kind: wire.Outcome, Result: result}, attempt: r.attempt, to: r.to}
 		}
 		first := <-former.requests
 		set.Views = []shard.View{{Epoch: 9, Leader: 3, Backup: 4}}
 		publishViews(router, set)
-		respond(<-current.requests, wire.Exists)
-		respond(first, wire.Created)
+		respond(<-current.requests, shard.Exists)
+		respond(first, shard.Created)
 	}()
 
 	w := NextWave(nil, 1)
-	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: wire.Create}
-	if got := Do(router, w, host.Clock())[0].Outcome; got.Err != nil || got.Message.Result != wire.Created {
+	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: shard.Create}
+	if got := Do(router, w, host.Clock())[0].Outcome; got.Err != nil || got.Message.Result != shard.Created {
 		t.Errorf("got %+v, %v; want the result Created", got.Message, got.Err)
 	}
 }
@@ -102,7 +102,7 @@ func TestWriteToEmptySlotsIsCertainlyNotExecuted(t *testing.T) {
 		gate: gateWith(0), metrics: NoMetrics()}
 
 	w := NextWave(nil, 1)
-	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: wire.Create}
+	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: shard.Create}
 	got := Do(router, w, host.Clock())[0]
 	if !errors.Is(got.Outcome.Err, ErrDeadline) || got.uncertain {
 		t.Errorf("got %v, uncertain = %v; want a certain failure at the deadline", got.Outcome.Err, got.uncertain)

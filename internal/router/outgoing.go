@@ -6,6 +6,7 @@ import (
 	"tandem/internal/api"
 	"tandem/internal/capability"
 	"tandem/internal/host"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -35,7 +36,7 @@ func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *req
 	for {
 		m := r.message
 		switch {
-		case version < capability.ErasureFrames && m.Op == wire.Erase:
+		case version < capability.ErasureFrames && m.Op == shard.EraseUser:
 			r.reply <- reply{message: withoutErasures(), attempt: r.attempt, to: r.to}
 		case version < capability.ErasureFrames && m.Kind == wire.Erasures: // so its cluster cannot have any
 			r.reply <- reply{message: &wire.Message{Kind: wire.Page}, attempt: r.attempt, to: r.to}
@@ -72,11 +73,11 @@ func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message 
 // wireCondition converts an If-Match or If-None-Match list to wire format. It keeps only the entity tags with the given
 // suffix, that is, those issued by the node's cluster. The link converts the list for each attempt, because the gateway
 // may not have chosen a cluster when the request arrives.
-func wireCondition(list api.TagList, suffix string) wire.Condition {
-	c := wire.Condition{Kind: uint8(list.Kind)}
+func wireCondition(list api.TagList, suffix string) shard.Condition {
+	c := shard.Condition{Kind: list.Kind}
 	for _, tag := range list.Tags {
 		if tag.Suffix == suffix {
-			c.Versions = append(c.Versions, wire.LogPosition(tag.Position))
+			c.Versions = append(c.Versions, tag.Position)
 		}
 	}
 	return c

@@ -49,7 +49,7 @@ func TestLateResponseDoesNotReachNextRequest(t *testing.T) {
 		gate: gateWith(0), metrics: NoMetrics()}
 	go func() {
 		give := func(r request, id string) {
-			r.reply <- reply{message: &wire.Message{Kind: wire.Outcome, Record: wire.Record{ID: id}}, attempt: r.attempt, to: r.to}
+			r.reply <- reply{message: &wire.Message{Kind: wire.Outcome, Record: shard.Record{ID: id}}, attempt: r.attempt, to: r.to}
 		}
 		first := <-link.requests
 		give(<-link.requests, "a")
@@ -76,10 +76,10 @@ func TestEachClusterIsSentOnlyItsOwnTags(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for suffix, want := range map[string][]wire.LogPosition{
+	for suffix, want := range map[string][]shard.Position{
 		"": {{Epoch: 1, LSN: 2}}, "-0123abcd": {{Epoch: 3, LSN: 4}}, "-00000000": nil,
 	} {
-		if got := wireCondition(list, suffix); got.Kind != uint8(shard.OneOf) || !slices.Equal(got.Versions, want) {
+		if got := wireCondition(list, suffix); got.Kind != shard.OneOf || !slices.Equal(got.Versions, want) {
 			t.Errorf("suffix %q: got %v, want %v", suffix, got, want)
 		}
 	}

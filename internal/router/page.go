@@ -7,13 +7,12 @@ import (
 
 	"tandem/internal/api"
 	"tandem/shard"
-	"tandem/wire"
 )
 
 // ranked is a user who matches a query.
 type ranked struct {
 	rank []byte // compares like the user's place in the list: from search.Matcher, or from storedRank without an order
-	user wire.Record
+	user shard.Record
 }
 
 // storedRank returns bytes that compare like the places of users in a list without an order: two for the shard, and

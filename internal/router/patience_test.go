@@ -26,7 +26,7 @@ func pendingWrite(now int64) (*Wave, *pass) {
 	p := &pass{now: now, deadline: int64(5 * time.Second),
 		views: &ViewSet{Views: []shard.View{{Leader: 0, Backup: 1, InSync: true}}, Nodes: make([]Node, 2)}}
 	w := NextWave(nil, 1)
-	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: wire.Delete}
+	w.Operations[0].Message = wire.Message{Kind: wire.Write, Op: shard.Delete}
 	startOperation(w, &w.Operations[0], 0, p)
 
 	return w, p

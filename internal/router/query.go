@@ -9,8 +9,8 @@ import (
 
 	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/shard"
 	"tandem/shard/search"
-	"tandem/wire"
 )
 
 // The phases of a query, in addition to PhaseGateway.
@@ -32,7 +32,7 @@ type Caller struct {
 type Result struct {
 	Source Source         // that of the last attempt
 	Scan   api.ScanReason // set by ExplainScan
-	Users  []wire.Record  // the page; none for a count
+	Users  []shard.Record // the page; none for a count
 	Next   string         // the cursor of the next page; "" on the last one
 	Total  uint64         // of all pages; unknown for the page of a search
 

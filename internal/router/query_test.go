@@ -10,15 +10,14 @@ import (
 	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard"
-	"tandem/wire"
 )
 
 func TestStepsOfAQuery(t *testing.T) {
 	r := newUniqueRig(t, ample)
 	r.store.AddIndexes(shard.IndexFor(&shard.Filter{Fields: shard.HasEmail}))
-	r.store.Put(wire.Record{ID: "ada", Email: "one"})
+	r.store.Put(shard.Record{ID: "ada", Email: "one"})
 	for i := range maxLookupUsers + 1 {
-		r.store.Put(wire.Record{ID: strconv.Itoa(i), Email: "many", Group: 7})
+		r.store.Put(shard.Record{ID: strconv.Itoa(i), Email: "many", Group: 7})
 	}
 	set := *r.router.Views.Load()
 	set.Indexed = Indexed{Revision: 1, Names: []string{"name", "updated"}} // which no replica has built yet

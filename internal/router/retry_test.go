@@ -30,7 +30,7 @@ func TestStalledGatewayDoesNotBlameNode(t *testing.T) {
 // for a write that succeeds a moment later (rule R20).
 func TestAcceptReply(t *testing.T) {
 	early, late := attempt{sent: 10, startBy: 60}, attempt{sent: 61, startBy: 110}
-	response := func(result wire.Result, at attempt) reply {
+	response := func(result shard.Result, at attempt) reply {
 		return reply{message: &wire.Message{Kind: wire.Outcome, Result: result}, attempt: at}
 	}
 	refusal := func(code wire.Code) reply {
@@ -46,17 +46,17 @@ func TestAcceptReply(t *testing.T) {
 		wantOpen     int
 	}{
 		"the only attempt": {
-			open: []attempt{early}, got: response(wire.Exists, early), wantAccepted: true, wantOpen: 0},
+			open: []attempt{early}, got: response(shard.Exists, early), wantAccepted: true, wantOpen: 0},
 		"rejected after the first attempt expired": {
-			open: []attempt{early, late}, got: response(wire.Exists, late), wantAccepted: true, wantOpen: 1},
+			open: []attempt{early, late}, got: response(shard.Exists, late), wantAccepted: true, wantOpen: 1},
 		"rejected while the first attempt may still run": {
-			open: []attempt{early, overlapping}, got: response(wire.Exists, overlapping), wantOpen: 1},
+			open: []attempt{early, overlapping}, got: response(shard.Exists, overlapping), wantOpen: 1},
 		"first attempt rejected while a second may still run": {
-			open: []attempt{early, late}, got: response(wire.Missing, early), wantOpen: 1},
+			open: []attempt{early, late}, got: response(shard.Missing, early), wantOpen: 1},
 		"a success": {
-			open: []attempt{early, late}, got: response(wire.Created, early), wantAccepted: true, wantOpen: 1},
+			open: []attempt{early, late}, got: response(shard.Created, early), wantAccepted: true, wantOpen: 1},
 		"a get": {
-			open: []attempt{early, late}, got: response(wire.Missing, early), isGet: true, wantAccepted: true, wantOpen: 1},
+			open: []attempt{early, late}, got: response(shard.Missing, early), isGet: true, wantAccepted: true, wantOpen: 1},
 
 		"a broken connection":             {open: []attempt{early}, got: reply{err: errLink, attempt: early}, wantOpen: 1},
 		"a frame that was not sent":       {open: []attempt{early}, got: reply{err: errNotSent, attempt: early}, wantOpen: 0},

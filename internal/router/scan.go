@@ -108,7 +108,7 @@ func readScan(router *Router, j *Job) error {
 		}
 		for i := range users {
 			user := &users[i]
-			if !search.Matches(matcher, (*shard.Record)(user)) {
+			if !search.Matches(matcher, user) {
 				continue
 			}
 			if rest.Order == "" {

@@ -70,7 +70,7 @@ func TestNodesOfEveryProtocolSelectTheSameUsers(t *testing.T) {
 		}
 
 		for version := uint64(wire.Least); version <= wire.Most; version++ {
-			matcher := search.NewMatcher((*search.Query)(scanFrame(t, &q, version).Selection))
+			matcher := search.NewMatcher(scanFrame(t, &q, version).Selection)
 			search.AdaptTo(matcher, version)
 
 			var got string

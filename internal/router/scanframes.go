@@ -25,7 +25,7 @@ func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFr
 	progress := &j.scan
 
 	// Once an ordered search has more matches than the page holds, only users before the last of them matter.
-	selection := wire.Selection(j.plan.rest)
+	selection := j.plan.rest
 	if page := int(j.query.Limit); selection.Order != "" && len(progress.best) > page {
 		selection.Below = progress.best[page].rank
 		finishShardsPast(progress, string(selection.Below))

@@ -49,8 +49,8 @@ func uniqueJobFor(op *Operation, set *ViewSet) *uniqueJob {
 	lookup := op.lookup
 	op.lookup = nil // the caller may reuse the operation by setting only Message
 
-	if len(set.Constraints.List) > 0 && op.Message.Kind == wire.Write && op.Message.Op == wire.Create {
-		return &uniqueJob{job: unique.Write(shard.Create, (*shard.Record)(&op.Message.Record))}
+	if len(set.Constraints.List) > 0 && op.Message.Kind == wire.Write && op.Message.Op == shard.Create {
+		return &uniqueJob{job: unique.Write(shard.Create, &op.Message.Record)}
 	}
 
 	return lookup
@@ -64,7 +64,7 @@ func hasStepResponse(op *Operation) bool {
 		return false
 	}
 
-	return op.unique != nil || (response.Result == wire.Unreserved && writesUser(op))
+	return op.unique != nil || (response.Result == shard.Unreserved && writesUser(op))
 }
 
 // takeStep passes the responses to operation i's last step, if any, to its job. It then either schedules the job's next

@@ -70,10 +70,10 @@ func newUniqueRig(t *testing.T, try time.Duration) *uniqueRig {
 }
 
 // write returns the operation that gives a user an email.
-func (r *uniqueRig) write(op wire.Op, id, email string) Operation {
+func (r *uniqueRig) write(op shard.Op, id, email string) Operation {
 	s, _ := shard.ShardOf(r.store.Layout, id)
 	return Operation{Message: wire.Message{Kind: wire.Write, Shard: uint64(s), Request: uuid.New(), Op: op,
-		Fields: wire.HasEmail, Record: wire.Record{ID: id, Email: email}}}
+		Fields: shard.HasEmail, Record: shard.Record{ID: id, Email: email}}}
 }
 
 func (r *uniqueRig) do(op Operation) Outcome {
@@ -83,7 +83,7 @@ func (r *uniqueRig) do(op Operation) Outcome {
 }
 
 // must runs an operation, checks its result, and returns its record.
-func (r *uniqueRig) must(want wire.Result, op Operation) wire.Record {
+func (r *uniqueRig) must(want shard.Result, op Operation) shard.Record {
 	r.t.Helper()
 	got := r.do(op)
 	if got.Err != nil || got.Message.Result != want {
@@ -94,7 +94,7 @@ func (r *uniqueRig) must(want wire.Result, op Operation) wire.Record {
 
 func (r *uniqueRig) mustFind(id string) {
 	r.t.Helper()
-	if got := r.must(wire.Found, lookUpEmail(r.email)); got.ID != id {
+	if got := r.must(shard.Found, lookUpEmail(r.email)); got.ID != id {
 		r.t.Errorf("found %+v, want user %s", got, id)
 	}
 }
@@ -105,7 +105,7 @@ func TestALateReplyToAnEarlierStepIsIgnored(t *testing.T) {
 	var reserved, written atomic.Bool
 
 	r.nodes[0].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
-		if m.Op != wire.Reserve || reserved.Swap(true) {
+		if m.Op != shard.Reserve || reserved.Swap(true) {
 			return fake.Respond, nil
 		}
 		response := r.store.Respond("db-0", m)
@@ -113,14 +113,14 @@ func TestALateReplyToAnEarlierStepIsIgnored(t *testing.T) {
 		return fake.Reject, response
 	})
 	r.nodes[1].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
-		if m.Op != wire.Create || written.Swap(true) {
+		if m.Op != shard.Create || written.Swap(true) {
 			return fake.Respond, nil
 		}
 		close(writing)
 		return fake.Silent, nil // so that the late reply arrives first
 	})
 
-	if got := r.must(wire.Created, r.write(wire.Create, r.ada, r.email)); got.ID != r.ada {
+	if got := r.must(shard.Created, r.write(shard.Create, r.ada, r.email)); got.ID != r.ada {
 		t.Errorf("got %+v, want the user", got)
 	}
 	r.mustFind(r.ada)
@@ -131,7 +131,7 @@ func TestAFailoverBetweenSteps(t *testing.T) {
 		t.Run("lookup "+strconv.FormatBool(lookup), func(t *testing.T) {
 			r := newUniqueRig(t, ample)
 			if lookup {
-				r.must(wire.Created, r.write(wire.Create, r.ada, r.email))
+				r.must(shard.Created, r.write(shard.Create, r.ada, r.email))
 			}
 
 			fail := sync.OnceFunc(func() {
@@ -145,20 +145,20 @@ func TestAFailoverBetweenSteps(t *testing.T) {
 			})
 
 			if !lookup {
-				r.must(wire.Created, r.write(wire.Create, r.ada, r.email))
+				r.must(shard.Created, r.write(shard.Create, r.ada, r.email))
 			}
 			r.mustFind(r.ada)
-			r.must(wire.Taken, r.write(wire.Create, r.bob, r.email))
+			r.must(shard.Taken, r.write(shard.Create, r.bob, r.email))
 		})
 	}
 }
 
 func TestADeadlineBeforeTheUsersWriteLeavesNoDoubt(t *testing.T) {
-	for name, op := range map[string]wire.Op{"create": wire.Create, "update": wire.Update} {
+	for name, op := range map[string]shard.Op{"create": shard.Create, "update": shard.Update} {
 		t.Run(name, func(t *testing.T) {
 			r := newUniqueRig(t, ample)
-			if op == wire.Update {
-				r.must(wire.Created, r.write(wire.Create, r.ada, ""))
+			if op == shard.Update {
+				r.must(shard.Created, r.write(shard.Create, r.ada, ""))
 			}
 			r.nodes[0].SetHook(func(m *wire.Message) (fake.Action, *wire.Message) {
 				r.store.Respond("db-0", m)
@@ -173,8 +173,8 @@ func TestADeadlineBeforeTheUsersWriteLeavesNoDoubt(t *testing.T) {
 			// The abandoned reservation blocks nobody.
 			r.nodes[0].SetHook(nil)
 			r.cancel = nil
-			r.must(wire.Missing, lookUpEmail(r.email))
-			r.must(wire.Created, r.write(wire.Create, r.bob, r.email))
+			r.must(shard.Missing, lookUpEmail(r.email))
+			r.must(shard.Created, r.write(shard.Create, r.bob, r.email))
 		})
 	}
 }
@@ -183,14 +183,14 @@ func TestADeadlineBeforeTheUsersWriteLeavesNoDoubt(t *testing.T) {
 func TestACanceledWaveSendsNothing(t *testing.T) {
 	r := newUniqueRig(t, ample)
 	close(r.cancel)
-	for _, op := range []wire.Op{wire.Create, wire.Delete} {
+	for _, op := range []shard.Op{shard.Create, shard.Delete} {
 		if got := r.do(r.write(op, r.ada, r.email)); !errors.Is(got.Err, ErrDeadline) || got.UncertainAttempts != 0 {
 			t.Errorf("got %+v, want a deadline without uncertain attempts", got)
 		}
 	}
 
 	r.cancel = nil
-	r.must(wire.Missing, lookUpEmail(r.email)) // it follows any reservation on its link
+	r.must(shard.Missing, lookUpEmail(r.email)) // it follows any reservation on its link
 	if sent := writeIDs(r.nodes[0]); len(sent) > 0 {
 		t.Errorf("sent %d reservations", len(sent))
 	}
@@ -204,26 +204,26 @@ func TestAnUnansweredUserWriteIsUncertain(t *testing.T) {
 		return fake.Silent, nil
 	})
 
-	if got := r.do(r.write(wire.Create, r.ada, r.email)); !errors.Is(got.Err, ErrDeadline) || got.UncertainAttempts != 1 {
+	if got := r.do(r.write(shard.Create, r.ada, r.email)); !errors.Is(got.Err, ErrDeadline) || got.UncertainAttempts != 1 {
 		t.Errorf("got %+v, want a deadline with one uncertain attempt", got)
 	}
 
 	r.nodes[1].SetHook(nil)
 	r.cancel = nil
-	r.must(wire.Taken, r.write(wire.Create, r.bob, r.email))
+	r.must(shard.Taken, r.write(shard.Create, r.bob, r.email))
 	r.mustFind(r.ada)
 }
 
 func TestARetryGetsItsFirstResultAfterTheValueHasMoved(t *testing.T) {
 	r := newUniqueRig(t, ample)
-	create, update := r.write(wire.Create, r.ada, r.email), r.write(wire.Update, r.ada, r.email)
-	created := r.must(wire.Created, create)
-	r.must(wire.Updated, r.write(wire.Update, r.ada, "other"))
-	updated := r.must(wire.Updated, update)
-	r.must(wire.Updated, r.write(wire.Update, r.ada, "other"))
-	r.must(wire.Created, r.write(wire.Create, r.bob, r.email))
+	create, update := r.write(shard.Create, r.ada, r.email), r.write(shard.Update, r.ada, r.email)
+	created := r.must(shard.Created, create)
+	r.must(shard.Updated, r.write(shard.Update, r.ada, "other"))
+	updated := r.must(shard.Updated, update)
+	r.must(shard.Updated, r.write(shard.Update, r.ada, "other"))
+	r.must(shard.Created, r.write(shard.Create, r.bob, r.email))
 
-	if r.must(wire.Created, create) != created || r.must(wire.Updated, update) != updated {
+	if r.must(shard.Created, create) != created || r.must(shard.Updated, update) != updated {
 		t.Error("a retry got another version of the user")
 	}
 	r.mustFind(r.bob)
@@ -231,25 +231,25 @@ func TestARetryGetsItsFirstResultAfterTheValueHasMoved(t *testing.T) {
 
 func TestOtherRejectionsTakePrecedenceOverATakenValue(t *testing.T) {
 	r := newUniqueRig(t, ample)
-	r.must(wire.Created, r.write(wire.Create, r.ada, r.email))
+	r.must(shard.Created, r.write(shard.Create, r.ada, r.email))
 
-	create, update := r.write(wire.Create, r.bob, r.email), r.write(wire.Update, r.bob, r.email)
+	create, update := r.write(shard.Create, r.bob, r.email), r.write(shard.Update, r.bob, r.email)
 	create.Conditions.IfMatch = api.TagList{Kind: shard.AnyVersion}
 	update.Conditions.IfNoneMatch = api.TagList{Kind: shard.AnyVersion}
 
-	r.must(wire.Mismatch, create)
-	r.must(wire.Missing, r.write(wire.Update, r.bob, r.email))
-	r.must(wire.Created, r.write(wire.Create, r.bob, ""))
-	r.must(wire.Exists, r.write(wire.Create, r.bob, r.email))
-	r.must(wire.Mismatch, update)
-	if got := r.must(wire.Taken, r.write(wire.Update, r.bob, r.email)); got.Name != shard.EmailField {
+	r.must(shard.Mismatch, create)
+	r.must(shard.Missing, r.write(shard.Update, r.bob, r.email))
+	r.must(shard.Created, r.write(shard.Create, r.bob, ""))
+	r.must(shard.Exists, r.write(shard.Create, r.bob, r.email))
+	r.must(shard.Mismatch, update)
+	if got := r.must(shard.Taken, r.write(shard.Update, r.bob, r.email)); got.Name != shard.EmailField {
 		t.Errorf("got %+v, want the name of the field", got)
 	}
 }
 
 func TestALookupEndsWhenItsConstraintIsNoLongerVerified(t *testing.T) {
 	r := newUniqueRig(t, ample)
-	r.must(wire.Created, r.write(wire.Create, r.ada, r.email))
+	r.must(shard.Created, r.write(shard.Create, r.ada, r.email))
 
 	news := r.store.ChangeConstraints(shard.Constraint{Field: shard.EmailField, State: shard.Checking})
 	r.nodes[0].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
@@ -257,7 +257,7 @@ func TestALookupEndsWhenItsConstraintIsNoLongerVerified(t *testing.T) {
 		return fake.Respond, nil
 	})
 
-	r.must(wire.Unreserved, lookUpEmail(r.email))
+	r.must(shard.Unreserved, lookUpEmail(r.email))
 }
 
 func TestAWaveForgetsItsLookup(t *testing.T) {
@@ -266,8 +266,8 @@ func TestAWaveForgetsItsLookup(t *testing.T) {
 	w.Operations[0] = lookUpEmail(r.email)
 	Do(r.router, w, host.Clock())
 
-	w.Operations[0].Message = r.write(wire.Replace, r.ada, "").Message
-	if got := Do(r.router, w, host.Clock())[0].Outcome; got.Err != nil || got.Message.Result != wire.Created {
+	w.Operations[0].Message = r.write(shard.Replace, r.ada, "").Message
+	if got := Do(r.router, w, host.Clock())[0].Outcome; got.Err != nil || got.Message.Result != shard.Created {
 		t.Errorf("got %+v, %v; want the result Created", got.Message, got.Err)
 	}
 }
@@ -295,7 +295,7 @@ func TestLaterStepsBypassASilentLeader(t *testing.T) {
 		op.unique = uniqueJobFor(op, set)
 		takeStep(nil, w, 0, &pass{views: set})
 
-		op.Outcome = Outcome{Message: &wire.Message{Result: wire.Found, Record: wire.Record{Name: "ada"}}, node: answered}
+		op.Outcome = Outcome{Message: &wire.Message{Result: shard.Found, Record: shard.Record{Name: "ada"}}, node: answered}
 		if takeStep(nil, w, 0, &pass{views: set, now: 1}); op.retry.node != answered {
 			t.Errorf("node %d answered the first step, but the second goes to node %d", answered, op.retry.node)
 		}

@@ -123,7 +123,7 @@ func handleList(wiring *bus.Wiring, args []string) any {
 
 		request := &wire.Message{Shard: uint64(part.Shard), Offset: part.Offset, Limit: limit - uint64(len(users))}
 		_, at, err := walk.StartPage(wiring.Layout, &scanned, request)
-		var records []wire.Record
+		var records []shard.Record
 		if err == nil {
 			records, at, err = walk.ReadPage(scanned.Scan, at, wire.PageBytes)
 		}
@@ -135,8 +135,8 @@ func handleList(wiring *bus.Wiring, args []string) any {
 		}
 
 		for _, r := range records {
-			size += bus.EntryOverhead + len(r.ID) + shard.RecordText((*shard.Record)(&r))
-			users = append(users, newUserResponse(wiring, (*shard.Record)(&r), part.Shard, ""))
+			size += bus.EntryOverhead + len(r.ID) + shard.RecordText(&r)
+			users = append(users, newUserResponse(wiring, &r, part.Shard, ""))
 		}
 		if at.Remaining > 0 || size > wire.MaxFrame {
 			return ErrorResponse{fmt.Sprintf("response exceeds %d bytes", wire.PageBytes), "a smaller limit"}

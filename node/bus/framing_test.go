@@ -38,7 +38,7 @@ func TestWitnessFramesAreValidAndContinuous(t *testing.T) {
 					got.Applied)
 			}
 
-			entries = append(entries, EntriesOf(&got)...)
+			entries = append(entries, got.Entries...)
 			frames++
 		}
 

@@ -1,6 +1,8 @@
 package bus
 
 import (
+	"slices"
+
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
@@ -18,9 +20,9 @@ func EntriesSize(entries []shard.Entry) (size int) {
 }
 
 // RecordsSize returns an approximate upper bound on the encoded size of records, in bytes.
-func RecordsSize(records []wire.Record) (size int) {
+func RecordsSize(records []shard.Record) (size int) {
 	for i := range records {
-		size += EntryOverhead + len(records[i].ID) + shard.RecordText((*shard.Record)(&records[i]))
+		size += EntryOverhead + len(records[i].ID) + shard.RecordText(&records[i])
 	}
 	return size
 }
@@ -36,7 +38,7 @@ func NextAppend(m *wire.Message, s int, epoch, applied uint64, entries []shard.E
 		if i > 0 && size > wire.PageBytes {
 			return entries[i:]
 		}
-		m.Entries = append(m.Entries, wire.Entry(entries[i]))
+		m.Entries = append(m.Entries, entries[i])
 	}
 
 	return nil
@@ -58,44 +60,14 @@ func FillWitness(m *wire.Message, s int, fx *replica.Effect, sent int) {
 			m.More = true
 			return
 		}
-		m.Entries = append(m.Entries, wire.Entry(fx.Entries[i]))
+		m.Entries = append(m.Entries, fx.Entries[i])
 	}
-}
-
-// EntriesOf converts the entries of a frame.
-func EntriesOf(m *wire.Message) []shard.Entry {
-	entries := make([]shard.Entry, len(m.Entries))
-	for i := range m.Entries {
-		entries[i] = shard.Entry(m.Entries[i])
-	}
-	return entries
-}
-
-// RecordsOf converts the records of a snapshot frame.
-func RecordsOf(m *wire.Message) []shard.Record {
-	records := make([]shard.Record, len(m.Records))
-	for i := range m.Records {
-		records[i] = shard.Record(m.Records[i])
-	}
-	return records
-}
-
-// HistoryOf converts the epoch history in a snapshot's last frame.
-func HistoryOf(m *wire.Message) []shard.Position {
-	history := make([]shard.Position, len(m.History))
-	for i := range m.History {
-		history[i] = shard.Position(m.History[i])
-	}
-	return history
 }
 
 // maxHistoryEpochs is the max number of epochs in a frame's history.
 const maxHistoryEpochs = 4000
 
-// WireHistory converts a log's history for a frame, and leaves out the oldest epochs if there are too many.
-func WireHistory(history []shard.Position) (converted []wire.LogPosition) {
-	for _, position := range history[max(0, len(history)-maxHistoryEpochs):] {
-		converted = append(converted, wire.LogPosition(position))
-	}
-	return converted
+// WireHistory returns a copy of a log's history for a frame, without the oldest epochs if there are too many.
+func WireHistory(history []shard.Position) []shard.Position {
+	return slices.Clone(history[max(0, len(history)-maxHistoryEpochs):])
 }

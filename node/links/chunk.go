@@ -51,7 +51,7 @@ func sendChunk(link *bus.Link, stream uint64, frames []*wire.Message) int {
 		}
 
 		for i := range m.Entries {
-			size += shard.ChangeSize((*shard.Entry)(&m.Entries[i]))
+			size += shard.ChangeSize(&m.Entries[i])
 		}
 		size += bus.RecordsSize(m.Records)
 	}

@@ -65,9 +65,9 @@ func TestRelayForwardsRequest(t *testing.T) {
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived,
 		Response: &wire.Message{Kind: wire.Outcome, ID: m.ID + 1}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived, Response: &wire.Message{Kind: wire.Outcome, ID: m.ID,
-		Result:  wire.Found,
+		Result:  shard.Found,
 		Touched: 1}}
-	if a := nextResponse(t, conn); a.ID != 77 || a.Result != wire.Found || a.Touched != 2 {
+	if a := nextResponse(t, conn); a.ID != 77 || a.Result != shard.Found || a.Touched != 2 {
 		t.Errorf("got response %+v, want Found for request 77 with 2 nodes touched", a)
 	}
 }

@@ -110,7 +110,7 @@ func TestPageIsConsistent(t *testing.T) {
 			users, at, err := walk.StartPage(nodetest.Layout, &scanned, &wire.Message{Shard: 2, Offset: uint64(offset), Limit: 10})
 			got, pages := []string{}, 0
 			for more := true; more && err == nil; pages++ {
-				var records []wire.Record
+				var records []shard.Record
 				records, at, err = walk.ReadPage(scanned.Scan, at, 300) // a few users at a time
 				for _, u := range records {
 					got = append(got, u.ID)
@@ -203,7 +203,7 @@ func TestALookupIsProbedFirst(t *testing.T) {
 		events := openScan(nil, r, request, &replica.Event{}, nil)
 		scanned := <-opened
 
-		query := &wire.Message{Fields: wire.HasEmail, Record: wire.Record{Email: email}}
+		query := &wire.Message{Fields: shard.HasEmail, Record: shard.Record{Email: email}}
 		got, _, err := walk.StartEmail(wiring.Layout, &scanned, query)
 		store.CloseScan(scanned.Scan)
 		if err != nil || got != want || scanned.NoMatch != (want == 0) {

@@ -53,9 +53,7 @@ func SendSuffix(node *bus.Node, loops *bus.Replicas, wiring *Wiring, s int, fx r
 			return
 		}
 
-		for i := range entries {
-			m.Entries = append(m.Entries, wire.Entry(entries[i]))
-		}
+		m.Entries = slices.Clone(entries)
 	}
 
 	bus.Deliver(fx.Caller.(*bus.Conn), bus.Responses{Message: m})
@@ -91,9 +89,7 @@ func ShareSuffix(node *bus.Node, loops *bus.Replicas, wiring *Wiring, s int, fx 
 
 	m := &wire.Message{Kind: wire.Suffix, Shard: uint64(s), Epoch: fx.Epoch, Named: stored.Named, Marker: stored.Marker,
 		Base: stored.Base, LSN: stored.End, History: bus.WireHistory(stored.History)}
-	for i := range entries {
-		m.Entries = append(m.Entries, wire.Entry(entries[i]))
-	}
+	m.Entries = slices.Clone(entries)
 	bus.Deliver(fx.Caller.(*bus.Conn), bus.Responses{Message: m})
 }
 

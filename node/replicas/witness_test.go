@@ -86,7 +86,7 @@ func TestSuffixIsFetchedInValidFrames(t *testing.T) {
 				t.Fatalf("users of %d bytes: no entries after %d; lost: %q", text, len(got), lost)
 			}
 			for _, entry := range m.Entries {
-				got = append(got, shard.Entry(entry))
+				got = append(got, entry)
 			}
 		}
 		if !slices.Equal(got, want) || frames < 3 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"tandem/node/bus"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -121,12 +122,12 @@ func checkShardCount(node *bus.Node, n int) error {
 
 // checkFilter checks that an index can serve the filter of a list or a count.
 func checkFilter(m *wire.Message) error {
-	const indexed = wire.HasEmail | wire.HasGroup
+	const indexed = shard.HasEmail | shard.HasGroup
 
 	if m.Fields == 0 || m.Fields&^indexed != 0 {
 		return fmt.Errorf("expected the filter fields 2 (email), 4 (group) or 6 (both), found %d", m.Fields)
 	}
-	if m.Fields&wire.HasEmail != 0 && m.Record.Email == "" {
+	if m.Fields&shard.HasEmail != 0 && m.Record.Email == "" {
 		return errors.New("an empty email is not indexed")
 	}
 

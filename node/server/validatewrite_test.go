@@ -12,15 +12,15 @@ import (
 func TestStepsForUniqueValuesAreValidated(t *testing.T) {
 	id := shard.ReservationID("email", "a@x")
 	reserve := func(id, owners string, epoch int64) wire.Message {
-		return wire.Message{Kind: wire.Write, Op: wire.Reserve, Record: wire.Record{ID: id, Name: owners, Group: epoch}}
+		return wire.Message{Kind: wire.Write, Op: shard.Reserve, Record: shard.Record{ID: id, Name: owners, Group: epoch}}
 	}
-	fence := func(tokens ...wire.Token) wire.Message {
-		return wire.Message{Kind: wire.Write, Op: wire.Fence, Record: wire.Record{ID: "ada"}, Tokens: tokens}
+	fence := func(tokens ...shard.Token) wire.Message {
+		return wire.Message{Kind: wire.Write, Op: shard.Fence, Record: shard.Record{ID: "ada"}, Tokens: tokens}
 	}
 	release := reserve(id, "", 0)
-	release.Match.Kind = wire.OneOf
+	release.Match.Kind = shard.OneOf
 	get := func(id string, revision uint64) wire.Message {
-		return wire.Message{Kind: wire.Get, Revision: revision, Record: wire.Record{ID: id}}
+		return wire.Message{Kind: wire.Get, Revision: revision, Record: shard.Record{ID: id}}
 	}
 
 	for name, sent := range map[string]wire.Message{
@@ -28,7 +28,7 @@ func TestStepsForUniqueValuesAreValidated(t *testing.T) {
 		"get of a reservation": get(id, 1),
 		"two owners":           reserve(id, "ada,changes", 1),
 		"release":              release,
-		"fence":                fence(wire.Token{Reservation: id}),
+		"fence":                fence(shard.Token{Reservation: id}),
 	} {
 		if err := checkUnique(&sent); err != nil {
 			t.Errorf("%s: got the error %q, want none", name, err)
@@ -48,7 +48,7 @@ func TestStepsForUniqueValuesAreValidated(t *testing.T) {
 		"reserve over a user":   {sent: reserve("ada", "ada", 1), want: "the id of"},
 		"hash in upper case":    {sent: reserve(strings.ToUpper(id), "ada", 1), want: "the id of"},
 		"fence without a token": {sent: fence(), want: "one token"},
-		"fence for a user":      {sent: fence(wire.Token{Reservation: "ada"}), want: "one token"},
+		"fence for a user":      {sent: fence(shard.Token{Reservation: "ada"}), want: "one token"},
 	} {
 		if got := fmt.Sprint(checkUnique(&c.sent)); !strings.Contains(got, c.want) {
 			t.Errorf("%s: got the error %q, want one with %q", name, got, c.want)

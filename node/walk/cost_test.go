@@ -159,7 +159,7 @@ func TestAFrameEndsWhenItsQueryStopsBeingCheap(t *testing.T) {
 	for i, id := range someIDs(5000) {
 		n.write(shard.Record{ID: id, Attributes: fmt.Sprintf(`{"org":%d}`, i%20)}, false)
 	}
-	q := wire.Selection{Order: "name", Terms: []search.Term{{Field: `"org"`, Op: search.Equal, Value: "1", Then: 1}}}
+	q := search.Query{Order: "name", Terms: []search.Term{{Field: `"org"`, Op: search.Equal, Value: "1", Then: 1}}}
 	cheap := uint64(search.CheapWork(nodetest.Layout.Shards))
 
 	for _, earlier := range []uint64{0, cheap / 2, cheap, cheap + 1} {

@@ -15,8 +15,8 @@ func StartErasures(_ shard.Layout, _ *bus.ShardScan, m *wire.Message) (users uin
 }
 
 // ReadErasures is like ReadPage, for erasures. They are so small that the longest list fits in one page.
-func ReadErasures(scan store.Scan, cursor Cursor, _ int) ([]wire.Record, Cursor, error) {
-	var records []wire.Record
+func ReadErasures(scan store.Scan, cursor Cursor, _ int) ([]shard.Record, Cursor, error) {
+	var records []shard.Record
 
 	w := store.WalkKind(scan, cursor.next)
 	for uint64(len(records)) < cursor.Remaining && store.Advance(&w) {
@@ -25,7 +25,7 @@ func ReadErasures(scan store.Scan, cursor Cursor, _ int) ([]wire.Record, Cursor,
 			return nil, Cursor{}, err
 		}
 		if id, _ := shard.ReservationKeyID(w.Key); shard.IsErasure(id) {
-			records = append(records, wire.Record(erasure))
+			records = append(records, erasure)
 		}
 	}
 

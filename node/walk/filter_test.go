@@ -33,7 +33,7 @@ func TestTheLimitOnDuplicatesIncludesUnappliedWrites(t *testing.T) {
 	writes := []shard.Entry{{Result: shard.Deleted, ID: ids[0]}, {Result: shard.Created, ID: "new", Email: "SAME"}}
 	for n, wantErr := range []error{ErrTooMany, nil, ErrTooMany} {
 		scanned := &bus.ShardScan{Scan: scan, Unapplied: [][]shard.Entry{writes[:n]}}
-		got, _, err := StartEmail(nodetest.Layout, scanned, &wire.Message{Fields: wire.HasEmail, Record: wire.Record{Email: "Same"}})
+		got, _, err := StartEmail(nodetest.Layout, scanned, &wire.Message{Fields: shard.HasEmail, Record: shard.Record{Email: "Same"}})
 		if !errors.Is(err, wantErr) || err == nil && got != shard.MaxEmailMatches {
 			t.Errorf("after %d writes: got %d users and the error %v, want the error %v", n, got, err, wantErr)
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// Query selects users. It converts to wire.Selection.
+// Query selects users. It converts to search.Query.
 type Query struct {
 	Terms []Term
 

@@ -7,41 +7,19 @@ import (
 
 // ChangeOf returns the change that a write frame requests. Of a get frame, it returns the id and the revision.
 func ChangeOf(m *wire.Message) shard.Change {
-	c := shard.Change{Request: m.Request, Op: m.Op, Fields: m.Fields, ID: m.Record.ID, Name: m.Record.Name,
+	return shard.Change{Request: m.Request, Op: m.Op, Fields: m.Fields, ID: m.Record.ID, Name: m.Record.Name,
 		Email: m.Record.Email, Group: m.Record.Group, Attributes: m.Record.Attributes, Created: m.Record.Created,
-		Revision: m.Revision, Tokens: m.Tokens}
-
-	c.Match.Kind = shard.ConditionKind(m.Match.Kind)
-	for _, p := range m.Match.Versions {
-		c.Match.Versions = append(c.Match.Versions, shard.Position(p))
-	}
-
-	c.Unless.Kind = shard.ConditionKind(m.Unless.Kind)
-	for _, p := range m.Unless.Versions {
-		c.Unless.Versions = append(c.Unless.Versions, shard.Position(p))
-	}
-
-	return c
+		Revision: m.Revision, Match: m.Match, Unless: m.Unless, Tokens: m.Tokens}
 }
 
 // RequestFrame is the inverse of ChangeOf. A change without an operation is a get.
 func RequestFrame(s int, c *shard.Change) *wire.Message {
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: c.Request, Op: c.Op, Fields: c.Fields,
-		Record: wire.Record{ID: c.ID, Name: c.Name, Email: c.Email, Group: c.Group, Attributes: c.Attributes,
+		Record: shard.Record{ID: c.ID, Name: c.Name, Email: c.Email, Group: c.Group, Attributes: c.Attributes,
 			Created: c.Created},
-		Revision: c.Revision, Tokens: c.Tokens}
+		Revision: c.Revision, Match: c.Match, Unless: c.Unless, Tokens: c.Tokens}
 	if c.Op == 0 {
 		m.Kind = wire.Get
-	}
-
-	m.Match.Kind = uint8(c.Match.Kind)
-	for _, p := range c.Match.Versions {
-		m.Match.Versions = append(m.Match.Versions, wire.LogPosition(p))
-	}
-
-	m.Unless.Kind = uint8(c.Unless.Kind)
-	for _, p := range c.Unless.Versions {
-		m.Unless.Versions = append(m.Unless.Versions, wire.LogPosition(p))
 	}
 
 	return m
@@ -51,18 +29,18 @@ func RequestFrame(s int, c *shard.Change) *wire.Message {
 // has the field's name in place of the user's.
 func SetOutcome(m *wire.Message, reply *shard.Reply) {
 	m.Result = reply.Result
-	m.Record = wire.Record(reply.Record)
+	m.Record = reply.Record
 	m.Detail = reply.Detail
 	m.Touched = uint64(reply.Touched)
-	if wire.NamesField(m.Result) {
+	if shard.NamesField(m.Result) {
 		m.Record.Name = reply.Field
 	}
 }
 
 // OutcomeOf is the inverse of SetOutcome.
 func OutcomeOf(m *wire.Message) shard.Reply {
-	reply := shard.Reply{Result: m.Result, Record: shard.Record(m.Record), Detail: m.Detail, Touched: int(m.Touched)}
-	if wire.NamesField(m.Result) {
+	reply := shard.Reply{Result: m.Result, Record: m.Record, Detail: m.Detail, Touched: int(m.Touched)}
+	if shard.NamesField(m.Result) {
 		reply.Field = m.Record.Name
 		reply.Record.Name = ""
 	}

@@ -25,10 +25,3 @@ func TestOutcomeKeepsEveryFieldOfAUser(t *testing.T) {
 	fieldtest.Check(t, "SetOutcome", frame.Record, user)
 	fieldtest.Check(t, "OutcomeOf", OutcomeOf(&frame).Record, user)
 }
-
-func TestBothEntriesHaveTheSameFields(t *testing.T) {
-	inLog, onWire := fieldtest.Filled[shard.Entry](), fieldtest.Filled[wire.Entry]()
-
-	fieldtest.Check(t, "sending", onWire, inLog)
-	fieldtest.Check(t, "receiving", inLog, onWire)
-}

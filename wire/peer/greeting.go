@@ -50,7 +50,7 @@ func Say(g shard.Greeting) wire.Greeting {
 // Introduce returns a hello or welcome frame that carries the greeting g.
 func Introduce(kind wire.Kind, id uint64, g shard.Greeting) *wire.Message {
 	return &wire.Message{Kind: kind, ID: id, Greeting: Say(g), Founders: g.Founders, Revision: g.Roster.Revision,
-		Slots: wireSlots(g.Roster.Slots)}
+		Slots: g.Roster.Slots}
 }
 
 // Hear returns the greeting in a hello or welcome frame. Names and Replaced are nil, and Founders is set only if the
@@ -75,7 +75,7 @@ func Hear(m *wire.Message) shard.Greeting {
 		Nonce:       g.Start.Nonce,
 		Founders:    m.Founders,
 		Recovered:   g.Recovered,
-		Roster:      shard.Roster{Revision: m.Revision, Slots: slotsOf(m.Slots)},
+		Roster:      shard.Roster{Revision: m.Revision, Slots: m.Slots},
 	}
 }
 

@@ -93,13 +93,6 @@ func TestTopologyRoundTripsWithoutItsOperation(t *testing.T) {
 	}
 }
 
-func TestStatusesHaveTheSameNumbersOnTheWire(t *testing.T) {
-	slots := wire.NewCodec().Layouts()[wire.Cluster].Fields[1]
-	if got := slots.Elements[2].Words; !reflect.DeepEqual(got, shard.SlotStatusNames[:]) {
-		t.Errorf("the wire has the statuses %q, want %q", got, shard.SlotStatusNames)
-	}
-}
-
 func TestInvalidTopologyIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		want  string

@@ -13,37 +13,37 @@ func TestOutcomesRoundTrip(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		reply  shard.Reply
-		onWire wire.Record
+		onWire shard.Record
 	}{
 		{
 			name:   "a user",
 			reply:  shard.Reply{Result: shard.Exists, Record: shard.Record{ID: "a", Name: "Ada", Email: "ada@x"}},
-			onWire: wire.Record{ID: "a", Name: "Ada", Email: "ada@x"},
+			onWire: shard.Record{ID: "a", Name: "Ada", Email: "ada@x"},
 		},
 		{
 			name:   "a missing token",
 			reply:  shard.Reply{Result: shard.Unreserved, Record: shard.Record{ID: "#1"}, Field: "email"},
-			onWire: wire.Record{ID: "#1", Name: "email"},
+			onWire: shard.Record{ID: "#1", Name: "email"},
 		},
 		{
 			name:   "no string",
 			reply:  shard.Reply{Result: shard.NotString, Field: "attributes.login"},
-			onWire: wire.Record{Name: "attributes.login"},
+			onWire: shard.Record{Name: "attributes.login"},
 		},
 		{
 			name:   "a taken value",
 			reply:  shard.Reply{Result: shard.Taken, Field: "email", Touched: 2},
-			onWire: wire.Record{Name: "email"},
+			onWire: shard.Record{Name: "email"},
 		},
 		{
 			name:   "a taken element",
 			reply:  shard.Reply{Result: shard.Taken, Field: "attributes.logins", Detail: "3"},
-			onWire: wire.Record{Name: "attributes.logins", Email: "3"},
+			onWire: shard.Record{Name: "attributes.logins", Email: "3"},
 		},
 		{
 			name:   "a private attribute",
 			reply:  shard.Reply{Result: shard.Forbidden, Field: "pin"},
-			onWire: wire.Record{Name: "pin"},
+			onWire: shard.Record{Name: "pin"},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

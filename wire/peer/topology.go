@@ -25,7 +25,7 @@ func FoundingRoster(members []host.Member) shard.Roster {
 
 // ClusterFrame returns the frame that describes a topology to a gateway. It omits t.Operation.
 func ClusterFrame(t *shard.Topology) *wire.Message {
-	m := &wire.Message{Kind: wire.Cluster, Revision: t.Revision, Slots: wireSlots(t.Slots)}
+	m := &wire.Message{Kind: wire.Cluster, Revision: t.Revision, Slots: t.Slots}
 	for _, node := range t.Ring {
 		m.Ring = append(m.Ring, uint64(node))
 	}
@@ -42,7 +42,7 @@ func ClusterFrame(t *shard.Topology) *wire.Message {
 // TopologyOf is the inverse of ClusterFrame, for a cluster with the given number of shards. Errors wrap ErrTopology.
 func TopologyOf(m *wire.Message, shards int) (shard.Topology, error) {
 	t := shard.Topology{
-		Roster:   shard.Roster{Revision: m.Revision, Slots: slotsOf(m.Slots)},
+		Roster:   shard.Roster{Revision: m.Revision, Slots: m.Slots},
 		Learners: slices.Repeat([]int{shard.NoNode}, shards),
 	}
 	if len(m.Targets) != shards {
@@ -75,20 +75,4 @@ func TopologyOf(m *wire.Message, shards int) (shard.Topology, error) {
 	}
 
 	return t, nil
-}
-
-func wireSlots(slots []shard.Slot) (converted []wire.Slot) {
-	for _, s := range slots {
-		converted = append(converted, wire.Slot{Name: s.Name, Address: s.Address, Status: uint8(s.Status)})
-	}
-
-	return converted
-}
-
-func slotsOf(slots []wire.Slot) (converted []shard.Slot) {
-	for _, s := range slots {
-		converted = append(converted, shard.Slot{Name: s.Name, Address: s.Address, Status: shard.SlotStatus(s.Status)})
-	}
-
-	return converted
 }

@@ -9,7 +9,7 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/internal/api"
-	"tandem/wire"
+	"tandem/shard"
 )
 
 const frameLines = 3
@@ -23,7 +23,7 @@ func writeFrames(t *testing.T, dir *os.Root, name string, frames int) (grown []m
 		var text []byte
 		for range frameLines {
 			f.Lines++
-			text = api.AppendFeedUser(text, api.OpCopy, 0, &wire.Record{ID: fmt.Sprint(f.Lines), Name: name}, 0, api.Include{})
+			text = api.AppendFeedUser(text, api.OpCopy, 0, &shard.Record{ID: fmt.Sprint(f.Lines), Name: name}, 0, api.Include{})
 		}
 
 		var err error

@@ -79,7 +79,7 @@ func NoteKeys(check Check, user *api.User) {
 // Inspect records a doubt about a match, unless the filter also selects it with every doubtful condition against it.
 // findsAnybody asks the cluster about another filter. That can take a scan, so it is called only to settle a doubt.
 func Inspect(check Check, user *api.User, findsAnybody func(filter string) bool) {
-	record := (*shard.Record)(api.RecordOf(user))
+	record := api.RecordOf(user)
 	record.Created, _ = api.ParseTime(user.Meta.Created) // a gateway has written both
 	record.Updated, _ = api.ParseTime(user.Meta.Updated)
 

@@ -13,7 +13,6 @@ import (
 	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
-	"tandem/wire"
 )
 
 // maxInvalidStart is how many invalid lines a file may start with before the import gives up on it.
@@ -161,8 +160,8 @@ func validate(v *validation, user *fileUser, flags *Flags) bool {
 
 // validateUser applies a gateway's rules for a new user. The file's reader knows whether that needs a group.
 func validateUser(decoder *api.UserDecoder, text []byte) error {
-	user, _, bad, err := api.DecodeUser(decoder, text, wire.HasName|wire.HasEmail)
-	if user.Attributes != "" && shard.RecordText((*shard.Record)(&user)) > shard.MaxText {
+	user, _, bad, err := api.DecodeUser(decoder, text, shard.HasName|shard.HasEmail)
+	if user.Attributes != "" && shard.RecordText(&user) > shard.MaxText {
 		bad = append(bad, api.FieldError{Field: "attributes", Detail: attributes.TooLarge})
 	}
 	if err != nil || len(bad) == 0 {

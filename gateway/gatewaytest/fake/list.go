@@ -13,22 +13,22 @@ import (
 const maxLimit = 1000
 
 // Ordered returns the users of a shard in list order. The caller must hold Mutex.
-func (s *Store) Ordered(want int) []wire.Record {
+func (s *Store) Ordered(want int) []shard.Record {
 	if all, known := s.Order[want]; known {
 		return all
 	}
 
-	all := []wire.Record{}
+	all := []shard.Record{}
 	for id, u := range s.Users {
 		if at, _ := shard.ShardOf(s.Layout, id); at == want {
 			all = append(all, u)
 		}
 	}
 
-	slices.SortFunc(all, func(a, b wire.Record) int { return cmp.Compare(s.listKey(a.ID), s.listKey(b.ID)) })
+	slices.SortFunc(all, func(a, b shard.Record) int { return cmp.Compare(s.listKey(a.ID), s.listKey(b.ID)) })
 
 	if s.Order == nil {
-		s.Order = map[int][]wire.Record{}
+		s.Order = map[int][]shard.Record{}
 	}
 	s.Order[want] = all
 	return all
@@ -91,7 +91,7 @@ func (s *Store) checkFilter(m *wire.Message) *wire.Message {
 	if m.Kind == wire.ListBy {
 		shards = []uint64{m.Shard}
 	}
-	byEmail := &wire.Message{Fields: wire.HasEmail, Record: m.Record}
+	byEmail := &wire.Message{Fields: shard.HasEmail, Record: m.Record}
 	for _, at := range shards {
 		if index == shard.EmailIndex && len(s.selected(at, byEmail)) > shard.MaxEmailMatches {
 			return &wire.Message{Kind: wire.Error, Code: wire.TooMany, Text: "too many users have this email"}
@@ -102,14 +102,14 @@ func (s *Store) checkFilter(m *wire.Message) *wire.Message {
 }
 
 // selected returns the users of a shard that a request's filter selects, in list order.
-func (s *Store) selected(at uint64, m *wire.Message) []wire.Record {
+func (s *Store) selected(at uint64, m *wire.Message) []shard.Record {
 	all := s.Ordered(int(at))
 	if m.Fields == 0 {
 		return all
 	}
 
 	filter := filterOf(m)
-	isOther := func(u wire.Record) bool { return !shard.Matches(&filter, u.Email, u.Group) }
+	isOther := func(u shard.Record) bool { return !shard.Matches(&filter, u.Email, u.Group) }
 
 	return slices.DeleteFunc(slices.Clone(all), isOther)
 }

@@ -14,7 +14,7 @@ func (s *Store) search(m *wire.Message) *wire.Message {
 
 	page := s.page(&wire.Message{Kind: wire.List, Shard: m.Shard, After: m.After, Limit: uint64(s.MaxPage)})
 
-	q := (*search.Query)(m.Selection)
+	q := m.Selection
 	matcher := search.NewMatcher(q)
 
 	hits := &wire.Message{Kind: wire.Hits, Shard: m.Shard, More: len(page.Records) == s.MaxPage}
@@ -25,7 +25,7 @@ func (s *Store) search(m *wire.Message) *wire.Message {
 		}
 
 		hits.After = []byte(user.ID)
-		if matches := search.Matches(matcher, (*shard.Record)(&user)); matches && q.Count {
+		if matches := search.Matches(matcher, &user); matches && q.Count {
 			hits.Users++
 		} else if matches {
 			hits.Records = append(hits.Records, user)
@@ -36,7 +36,7 @@ func (s *Store) search(m *wire.Message) *wire.Message {
 
 // searchIndexes responds to a search by the index on email or group, with all that fits in the page.
 func (s *Store) searchIndexes(m *wire.Message) *wire.Message {
-	q := search.Query(*m.Selection)
+	q := *m.Selection
 	var fields []string
 	for i, name := range shard.IndexNames {
 		if shard.HasIndex(s.Indexes, shard.Index(i)) {
@@ -57,7 +57,7 @@ func (s *Store) searchIndexes(m *wire.Message) *wire.Message {
 		}
 
 		for _, user := range s.page(rest).Records {
-			if matches := search.Matches(matcher, (*shard.Record)(&user)); matches && q.Count {
+			if matches := search.Matches(matcher, &user); matches && q.Count {
 				hits.Users++
 			} else if matches {
 				hits.Records = append(hits.Records, user)

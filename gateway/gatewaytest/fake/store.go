@@ -21,33 +21,33 @@ type Store struct {
 	Indexes shard.IndexSet // which of the indexes on email and group exist
 
 	// The users.
-	Users map[string]wire.Record           // by id
-	Order map[int][]wire.Record            // cache for Ordered, by shard; set it to nil after changing Users
-	Last  uint64                           // the log sequence number (LSN) of the last write
-	done  map[wire.RequestID]*wire.Message // the response to each write so far, so that a retry gets the same one
+	Users map[string]shard.Record           // by id
+	Order map[int][]shard.Record            // cache for Ordered, by shard; set it to nil after changing Users
+	Last  uint64                            // the log sequence number (LSN) of the last write
+	done  map[shard.RequestID]*wire.Message // the response to each write so far, so that a retry gets the same one
 
 	// Lists and the change feed.
-	MaxPage int                  // the most records in one frame of a list response
-	Pause   time.Duration        // the delay before each frame of a list response
-	Logs    map[int][]wire.Entry // by shard: the writes that the change feed can read
-	Trimmed map[int]uint64       // by shard: the writes up to this LSN have been discarded from Logs
+	MaxPage int                   // the most records in one frame of a list response
+	Pause   time.Duration         // the delay before each frame of a list response
+	Logs    map[int][]shard.Entry // by shard: the writes that the change feed can read
+	Trimmed map[int]uint64        // by shard: the writes up to this LSN have been discarded from Logs
 
 	// Unique values.
 	constraints  shard.Constraints
-	reservations map[string]wire.Record // by id
-	floors       map[string]uint64      // by user and reservation: the LSN up to which tokens are void
+	reservations map[string]shard.Record // by id
+	floors       map[string]uint64       // by user and reservation: the LSN up to which tokens are void
 }
 
 // NewStore returns an empty store with the views of a new cluster.
 func NewStore(layout shard.Layout) *Store {
 	s := &Store{
 		Layout:       layout,
-		Users:        map[string]wire.Record{},
-		done:         map[wire.RequestID]*wire.Message{},
+		Users:        map[string]shard.Record{},
+		done:         map[shard.RequestID]*wire.Message{},
 		MaxPage:      maxLimit,
-		Logs:         map[int][]wire.Entry{},
+		Logs:         map[int][]shard.Entry{},
 		Trimmed:      map[int]uint64{},
-		reservations: map[string]wire.Record{},
+		reservations: map[string]shard.Record{},
 		floors:       map[string]uint64{},
 	}
 	for i := range layout.Shards {
@@ -89,9 +89,9 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 		return &wire.Message{Kind: wire.Echo, Data: m.Data}
 	case wire.Get:
 		if user, exists := s.Users[m.Record.ID]; exists {
-			return &wire.Message{Kind: wire.Outcome, Result: wire.Found, Touched: 1, Record: user}
+			return &wire.Message{Kind: wire.Outcome, Result: shard.Found, Touched: 1, Record: user}
 		}
-		return &wire.Message{Kind: wire.Outcome, Result: wire.Missing, Touched: 1}
+		return &wire.Message{Kind: wire.Outcome, Result: shard.Missing, Touched: 1}
 	case wire.Count, wire.CountBy:
 		return s.count(m)
 	case wire.List, wire.ListBy:
@@ -147,7 +147,7 @@ func (s *Store) Fill(n int) {
 	s.Order = nil
 	for i := range n {
 		id := "u" + strconv.Itoa(i)
-		s.Users[id] = wire.Record{ID: id, Name: "n", Email: "e", Group: int64(i), Epoch: 1, LSN: uint64(i + 1)}
+		s.Users[id] = shard.Record{ID: id, Name: "n", Email: "e", Group: int64(i), Epoch: 1, LSN: uint64(i + 1)}
 	}
 
 	// These users are not logged as writes, so a change feed sees them only in its initial copy.
@@ -177,7 +177,7 @@ func (s *Store) AddIndexes(indexes ...shard.Index) {
 }
 
 // Put stores users, bypassing the gateway and the change feed.
-func (s *Store) Put(users ...wire.Record) {
+func (s *Store) Put(users ...shard.Record) {
 	s.Mutex.Lock()
 	defer s.Mutex.Unlock()
 	s.Order = nil

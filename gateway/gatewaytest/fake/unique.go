@@ -35,45 +35,45 @@ func (s *Store) ChangeConstraints(list ...shard.Constraint) *wire.Message {
 // request.
 func (s *Store) uniqueStep(m *wire.Message) *wire.Message {
 	id := m.Record.ID
-	if m.Op != wire.Fence && !shard.IsReservation(id) {
+	if m.Op != shard.Fence && !shard.IsReservation(id) {
 		return nil
 	}
 
 	current, exists := s.reservations[id]
-	response := &wire.Message{Kind: wire.Outcome, Result: wire.Missing, Touched: 1, Record: current}
+	response := &wire.Message{Kind: wire.Outcome, Result: shard.Missing, Touched: 1, Record: current}
 	switch {
 	case m.Revision != s.constraints.Revision: // the gateway knows other constraints
-		response.Result = wire.Unreserved
-	case m.Op == wire.Fence: // voids a token of the user id, and reports whether that user has the value
+		response.Result = shard.Unreserved
+	case m.Op == shard.Fence: // voids a token of the user id, and reports whether that user has the value
 		token := m.Tokens[0]
-		user := shard.Record(s.Users[id])
+		user := s.Users[id]
 		s.floors[id+token.Reservation] = max(s.floors[id+token.Reservation], token.LSN)
 		if unique.Includes(unique.Gained(s.constraints.List, &shard.Record{}, &user), token.Reservation) {
-			response.Result = wire.Taken
+			response.Result = shard.Taken
 		}
 	case m.Kind == wire.Get:
 		if exists {
-			response.Result = wire.Found
+			response.Result = shard.Found
 		}
 	case m.Match.Kind != 0 && !matches(m.Match, current):
-		response.Result = wire.Mismatch
+		response.Result = shard.Mismatch
 	case m.Match.Kind == 0 && exists && !slices.Equal(ownersOf(current), ownersOf(m.Record)):
-		response.Result = wire.Exists
+		response.Result = shard.Exists
 	default:
 		s.Last++
 		next := m.Record
 		next.Epoch, next.LSN = 1, s.Last
 		s.reservations[id] = next
-		return &wire.Message{Kind: wire.Outcome, Result: wire.Updated, Touched: 2, Record: next}
+		return &wire.Message{Kind: wire.Outcome, Result: shard.Updated, Touched: 2, Record: next}
 	}
 	return response
 }
 
-func ownersOf(r wire.Record) []string { return shard.Owners((*shard.Record)(&r)) }
+func ownersOf(r shard.Record) []string { return shard.Owners(&r) }
 
 // checkTokens returns the rejection of a write that lacks a valid token for a value that it gives a user, or nil.
-func (s *Store) checkTokens(m *wire.Message, before, after wire.Record) *wire.Message {
-	for _, v := range unique.Gained(s.constraints.List, (*shard.Record)(&before), (*shard.Record)(&after)) {
+func (s *Store) checkTokens(m *wire.Message, before, after shard.Record) *wire.Message {
+	for _, v := range unique.Gained(s.constraints.List, &before, &after) {
 		reply := shard.Reply{Result: shard.Unreserved, Touched: 1, Record: shard.Record{ID: v.Reservation}, Field: v.Field}
 		isValid := func(t shard.Token) bool {
 			return t.Reservation == v.Reservation && t.LSN > s.floors[after.ID+t.Reservation]
