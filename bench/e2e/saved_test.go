@@ -248,6 +248,7 @@ func TestEveryOldClusterMigratesWithANodeMissing(t *testing.T) {
 			}
 
 			c := &testCluster{t: t, plan: plan, client: http.DefaultClient}
+			succeed(t, dev.AwaitGateway(t.Context(), processes[len(processes)-1], plan.HTTP))
 			for id, saved := range users {
 				if got := c.eventually(200, "GET", "/api/user?id="+url.QueryEscape(id), ""); !strings.Contains(got.body, `"id"`) {
 					t.Errorf("without db-2: user %.50v is missing", saved.User)
@@ -284,7 +285,7 @@ func isRefusedUnmigrated(t *testing.T, plan dev.Plan, i int) {
 func migrateThroughKills(t *testing.T, plan dev.Plan, i int) {
 	t.Helper()
 	for limit := 20 * time.Millisecond; ; limit += limit / 2 {
-		out, err := migrateNode(plan, i, "timeout", "--foreground", "-s", "KILL", fmt.Sprint(limit.Seconds()))
+		out, err := migrateNode(plan, i, "timeout", "--foreground", "--preserve-status", "-s", "KILL", fmt.Sprint(limit.Seconds()))
 		if err == nil {
 			return
 		}

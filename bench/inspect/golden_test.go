@@ -94,7 +94,7 @@ func TestSessionSelectsTheFieldsThatAWriteNames(t *testing.T) {
 	for line, want := range map[string]wire.Message{
 		`write op=update a name=Ada attributes={"k":null}`: {Fields: shard.HasName | shard.HasAttributes,
 			Record: shard.Record{ID: "a", Name: "Ada", Attributes: `{"k":null}`}},
-		`write op=replace a created=5`: {Fields: wire.HasCreated, Record: shard.Record{ID: "a", Created: 5}},
+		`write op=replace a created=5`: {Fields: shard.HasCreated, Record: shard.Record{ID: "a", Created: 5}},
 		`write op=replace a name=Ada`:  {Record: shard.Record{ID: "a", Name: "Ada"}},
 	} {
 		frame, output := interpret(s, line, 2)
