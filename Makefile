@@ -330,8 +330,7 @@ SIM := go test ./shard/sim -count=1 -timeout 0 -v
 SIM_LINES := grep --line-buffered -Ev '^ *(--- PASS|=== NAME)'
 # Most options have a variable too, such as RESIZE=1.
 SIM_OPTIONS = $(WITH) $(if $(RESIZE),resize) $(if $(FEED),feed) $(if $(INDEX),index) $(if $(ATTRIBUTES),attributes) \
-  $(if $(UNIQUE),unique) $(if $(OPTIONS),unique-options) $(if $(RECOVERY),recovery) $(if $(ZONES),zones) \
-  $(if $(PREVIOUS),previous)
+  $(if $(UNIQUE),unique) $(if $(OPTIONS),unique-options) $(if $(RECOVERY),recovery) $(if $(ZONES),zones)
 
 sim: ## simulate the product's configuration under faults; SEEDS=count, FROM=first seed, SINGLE=1 for one fault per run, WITH=options such as resize,unique (see CONTRIBUTING.md), SECONDS=time limit
 	@$(SIM) -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) -sim.with='$(strip $(SIM_OPTIONS))' \

@@ -58,6 +58,16 @@ func TestWitnessTrimsInSteps(t *testing.T) {
 	}
 }
 
+// The marker says that the suffix ends where the leader's log does, even if no entry comes with it (rule R45).
+func TestWitnessDeletesWhatItsLeaderLacks(t *testing.T) {
+	r, _ := drive(askedWitness(), toWitness(0, 3, 0, 1))
+
+	_, effects := drive(r, toWitness(1, 0, 0, 2))
+	if s := lastEffect(t, effects, PersistSuffix).Suffix; s.End != 1 || s.Marker != 2 {
+		t.Errorf("got %+v, want the end 1 and the marker 2", s)
+	}
+}
+
 // An idle leader tells its witness to trim the entries that both replicas have stored, once there are enough of them to
 // justify a disk write (rule R44).
 func TestIdleLeaderTrimsWhatBothReplicasHave(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"slices"
 
 	"tandem/shard"
 	"tandem/shard/replica"
@@ -16,14 +15,8 @@ const wallStart = 1_790_000_000_000
 func (w *simWorld) hasAttributes() bool { return w.options.has(withAttributes) }
 
 // drawAttributes extends a client's write. It uses no randomness: count selects the variation. Each client patches keys
-// of its own, so that a lost patch shows, and removes those of the next client. The third client is of an earlier
-// release.
+// of its own, so that a lost patch shows, and removes those of the next client.
 func drawAttributes(c *shard.Change, client, count int) {
-	if client == 2 {
-		c.Fields |= shard.OldClient
-		return
-	}
-
 	switch {
 	case c.Op == shard.Delete && count%2 == 0: // fewer deletes let attributes accumulate
 		c.Op = shard.Update
@@ -128,8 +121,6 @@ func (w *simWorld) checkWrite(s int, c *shard.Change, before, after shard.Record
 	switch {
 	case contentOf(after) != want:
 		w.fail("shard %d: the write %+v changed %+v to %+v, want %+v", s, *c, before, after, want)
-	case c.Fields&shard.OldClient != 0 && after.Attributes != "":
-		w.fail("R66: shard %d: a client of an earlier release has updated %+v, which it cannot read", s, after)
 	case after.Created != created:
 		w.fail("R67: shard %d: the write %+v changed %+v to %+v, want the creation time %d", s, *c, before, after, created)
 	case c.Op != shard.Delete && before.Updated != 0 && after.Updated == 0:
@@ -149,38 +140,7 @@ func (w *simWorld) checkTimes(n *simNode, e *replica.Event, before, r *replica.S
 
 	entry := &r.Leading.Newest[len(r.Leading.Newest)-1]
 	user := shard.RecordOf(entry)
-	switch {
-	case !e.Features.Attributes && !w.activatedAttributes && shard.IsExtended(&user):
-		w.fail("R67: node %d writes %+v before attributes and times are active", n.number, user)
-	case (e.Features.Attributes && entry.Result != shard.Deleted || user.Updated != 0) && user.Updated != e.Wall:
+	if (entry.Result != shard.Deleted || user.Updated != 0) && user.Updated != e.Wall {
 		w.fail("R67: node %d writes %+v at the time %d", n.number, user, e.Wall)
-	}
-}
-
-// checkActivation checks that a node that has once known attributes to be active never again refuses them for good,
-// even if it has lost its data (rule R66).
-func (w *simWorld) checkActivation(n *simNode, e *replica.Event, out []replica.Effect) {
-	n.knewAttributes = n.knewAttributes || e.Features.Attributes
-	refuses := func(fx replica.Effect) bool { return fx.Reply.Refusal == shard.Unsupported }
-
-	if n.knewAttributes && e.Change.Fields&shard.OldClient == 0 && slices.ContainsFunc(out, refuses) {
-		w.fail("R66: node %d refuses %+v as unsupported, although attributes are active", n.number, e.Change)
-	}
-}
-
-// endUnsupported ends a request that a node has refused as unsupported, as a gateway does (rule R66).
-func (w *simWorld) endUnsupported(op *simOp) {
-	op.unsupported, op.abandoned = true, true
-	if op.job != nil {
-		op.job.write.unsupported = true
-	}
-
-	switch {
-	case op.change.Fields&shard.OldClient != 0:
-		w.counters["attributes: an old client's update is refused"]++
-	case shard.NeedsAttributes(op.change.Op, op.change.Attributes) && op.kind == opWrite:
-		w.counters["attributes: refused before activation"]++
-	default:
-		w.fail("R66: the request %+v (kind %d) needs no attributes, but was refused as unsupported", op.change, op.kind)
 	}
 }

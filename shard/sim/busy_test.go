@@ -9,7 +9,6 @@ func planBusy(seed uint64, p plan) plan {
 		p.faults, p.length = []fault{noisyDisks}, 4500*ms
 	case 23:
 		p.faults, p.length = []fault{slowDisk}, 3000*ms
-		p.oldPeers = seed%256 == 23
 	case 31:
 		p.faults, p.length = []fault{saturated}, 3000*ms
 	case 47:

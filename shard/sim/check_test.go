@@ -46,7 +46,7 @@ func (w *simWorld) settled() string {
 		return w.constraintsSettled()
 	}
 	for _, op := range w.ops {
-		if op.respondedAt == 0 && !op.unindexed && !op.unsupported && w.now < op.invoked+w.plan.budget {
+		if op.respondedAt == 0 && !op.unindexed && w.now < op.invoked+w.plan.budget {
 			return "some requests are still waiting for a response"
 		}
 	}

@@ -3,7 +3,6 @@ package sim
 import (
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
@@ -161,10 +160,7 @@ func (w *simWorld) checkNewView(s int, v shard.View) {
 		return
 	}
 	if !v.InSync {
-		if w.newest().Version >= capability.UrgentLearners {
-			w.fail("R37: shard %d has forgotten its backup on node %d before node %d has a copy", s, before.Backup, v.Backup)
-		}
-		w.counters["resize: a backup is replaced without a learner"]++
+		w.fail("R37: shard %d has forgotten its backup on node %d before node %d has a copy", s, before.Backup, v.Backup)
 		return
 	}
 

@@ -17,8 +17,11 @@
 // such as a barrier or a snapshot. One in 32 begins with a disaster and an operator's accept-loss, discard or recover;
 // the checks then forget the writes that the command gave up. TCP is not simulated.
 //
-// On the newest protocol, a quarter of the runs with many faults also have a noisy neighbour, whose delays exceed a
-// lease (noise_test.go). A power loss can also be a reboot, which erases the request ids (reboot_test.go).
+// With the option upgrade, the nodes begin with the last release's protocol (upgrade_test.go). Without it, some runs
+// with many faults begin with the migration of an older cluster, half of them without one node (migration_test.go).
+//
+// A quarter of the runs with many faults also have a noisy neighbour, whose delays exceed a lease (noise_test.go).
+// A power loss can also be a reboot, which erases the request ids (reboot_test.go).
 //
 // The option slow makes all machines slow in one of nine ways, and adds one fault (slow_test.go). The option slowness
 // adds the same to the many faults of another mode (slowness_test.go).
@@ -45,6 +48,7 @@
 //     removed only if every shard was just served, and with a copy only if it is silent.
 //   - Promises outlive a move, streams only advance, repairs come before moves, and no takeover is delayed or backup
 //     dropped needlessly. rules_test.go checks such rules directly, because clients would hardly see a violation.
+//   - No node publishes a cluster state whose version is too old for it. A majority suffices to raise that version.
 //   - After healing, the replicas are equal, the preferred leaders lead, and nothing is waiting. Every constraint is
 //     verified or dropped, and every free value can be taken.
 //   - With a single fault, every request completes within 240 ms, including lookups and writes of unique values.
@@ -58,8 +62,8 @@
 //
 // A request may be late if all disks or CPUs are slow, if it meets both a fault and a cutover or a changed constraint,
 // or if it needs several steps on a slow or stalled disk, or after a lost race, or in the first second of a cluster if
-// the fault keeps a node from starting. One fault may leave a shard on one disk if it destroys a replica, or comes
-// before a cluster with a founder of an earlier release has witnesses. A shard skips checks after more faults than the
-// protocol tolerates, or after a silent or accepted loss. The other shards are still checked, except for unique values,
-// which span them all. exemptions_test.go names each case, with the share of runs above which the simulator fails.
+// the fault keeps a node from starting. One fault may leave a shard on one disk if it destroys a replica. A shard
+// skips checks after more faults than the protocol tolerates, or after a silent or accepted loss. The other shards are
+// still checked, except for unique values, which span them all. exemptions_test.go names each case, with the share of
+// runs above which the simulator fails.
 package sim

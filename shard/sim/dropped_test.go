@@ -152,10 +152,6 @@ func (w *simWorld) checkDroppedErasure(n *simNode, c *simDropped, short bool) {
 			lastServed/ms)
 	}
 
-	// The nodes can know of a loss only if the protocol recorded it.
-	if w.newest().Tenures == nil {
-		return
-	}
 	for _, at := range w.everAcked[s] {
 		lost := c.files.has(at) && !holds(c.servedThen.history, c.servedThen.last, at)
 		if lost && w.trustsDisks(s) {

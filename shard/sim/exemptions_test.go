@@ -24,9 +24,7 @@ const (
 
 // Shards that may be on one disk after a single fault.
 const (
-	aloneAfterLoss  exemption = "one disk: a replica's data is lost"
-	aloneInMove     exemption = "one disk: before protocol 7, the move of an absent replica releases the witness"
-	aloneAtFounding exemption = "one disk: with a founder of an earlier release, a node fails before witnesses are active"
+	aloneAfterLoss exemption = "one disk: a replica's data is lost"
 )
 
 // Shards whose logs are not checked at the end.
@@ -47,30 +45,28 @@ const (
 	unnoticedLoss  exemption = "no R74: the better copy has only just been destroyed"
 )
 
-// maxShare has the max percentage of a mode's runs that may use each exemption: with the product's protocol, and
-// without witnesses or with an earlier version. It refers to the runs of the same kind, with one fault or with many.
+// maxShare has the max percentage of a mode's runs that may use each exemption: with witnesses, as in the product,
+// and without them. It refers to the runs of the same kind, with one fault or with many.
 // Each is about twice the highest share that a long search shows.
 var maxShare = map[exemption]struct{ product, other float64 }{
-	lateInStall:     {5, 13},
-	lateRejection:   {0.5, 1},
-	lateInCutover:   {1, 1},
-	lateAtStart:     {0.5, 0.5},
-	lateConstraint:  {3, 3},
-	lateAfterRace:   {16, 16},
-	lateSteps:       {2, 4},
-	aloneAfterLoss:  {28, 28},
-	aloneInMove:     {0, 45},
-	aloneAtFounding: {0.5, 0.5},
-	corruptCopies:   {2, 9},
-	wipedCopy:       {0.5, 6},
-	unusableSuffix:  {0.5, 0.5},
-	staleTakeover:   {0.5, 1},
-	divergence:      {2, 8},
-	strandedBackup:  {0.5, 6},
-	highBase:        {10, 2},
-	silentLoss:      {24, 24},
-	acceptedLoss:    {22, 50},
-	unnoticedLoss:   {0.5, 0.5},
+	lateInStall:    {5, 13},
+	lateRejection:  {0.5, 1},
+	lateInCutover:  {1, 1},
+	lateAtStart:    {0.5, 0.5},
+	lateConstraint: {3, 3},
+	lateAfterRace:  {16, 16},
+	lateSteps:      {2, 4},
+	aloneAfterLoss: {28, 28},
+	corruptCopies:  {2, 9},
+	wipedCopy:      {0.5, 6},
+	unusableSuffix: {0.5, 0.5},
+	staleTakeover:  {0.5, 1},
+	divergence:     {2, 8},
+	strandedBackup: {0.5, 6},
+	highBase:       {10, 2},
+	silentLoss:     {24, 24},
+	acceptedLoss:   {22, 50},
+	unnoticedLoss:  {0.5, 0.5},
 }
 
 // limitOf returns the max percentage of the runs with the given options that may use an exemption.
@@ -81,7 +77,7 @@ func limitOf(e exemption, o options) float64 {
 	if e == acceptedLoss && o.has(withSlowness) { // a repair takes longer, so the next fault more often meets it
 		return 40
 	}
-	if o.has(noWitness | protocol6 | previous | static) {
+	if o.has(noWitness | static) {
 		return maxShare[e].other
 	}
 
@@ -174,36 +170,30 @@ func TestCommonExemptionFails(t *testing.T) {
 	}
 }
 
-// Random faults hardly ever come as early as these two exemptions need.
-func TestExemptionsOfANewCluster(t *testing.T) {
-	for _, c := range []struct {
-		options
-		fault fault
-		want  exemption
-	}{{oldFounder, crash, aloneAtFounding}, {product, stall, lateAtStart}} {
-		used := 0
-		for seed := uint64(1); seed < 40; seed += 2 {
-			w := newSim(run{c.options, seed}, nil, -1)
-			if w.plan.noisy {
-				continue
-			}
+// Random faults hardly ever come as early as this exemption needs.
+func TestExemptionOfANewCluster(t *testing.T) {
+	used := 0
+	for seed := uint64(1); seed < 40; seed += 2 {
+		w := newSim(run{product, seed}, nil, -1)
+		if w.plan.noisy {
+			continue
+		}
 
-			w.plan.faults, w.plan.length = []fault{c.fault}, 600*ms
-			w.after(ms, func() {
-				w.when(func() bool { return !w.nodes[1].service.CatchingUp }, func() {
-					w.injectedAt = w.now
-					w.inject(c.fault, 0, 1, "")
-				})
+		w.plan.faults, w.plan.length = []fault{stall}, 600*ms
+		w.after(ms, func() {
+			w.when(func() bool { return !w.nodes[1].service.CatchingUp }, func() {
+				w.injectedAt = w.now
+				w.inject(stall, 0, 1, "")
 			})
-			if w.run(); w.failure != "" {
-				t.Errorf("%s, seed %d: %s", c.fault, seed, w.failure)
-			}
-			if w.exemptions[c.want] {
-				used++
-			}
+		})
+		if w.run(); w.failure != "" {
+			t.Errorf("seed %d: %s", seed, w.failure)
 		}
-		if used == 0 {
-			t.Errorf("no run needs the exemption %q", c.want)
+		if w.exemptions[lateAtStart] {
+			used++
 		}
+	}
+	if used == 0 {
+		t.Errorf("no run needs the exemption %q", lateAtStart)
 	}
 }

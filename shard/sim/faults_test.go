@@ -3,7 +3,6 @@ package sim
 import (
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
@@ -298,9 +297,6 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 	if f == wipe && !w.healthy() || w.atFaultLimit() || !w.tolerates(f, n) {
 		return // another fault now could destroy the only complete copy of a shard
 	}
-	w.beforeWitnesses = slices.ContainsFunc(w.nodes, func(m *simNode) bool {
-		return m.up && m.learnt[m.number].Version < capability.Witnesses
-	})
 	w.counters["fault: "+string(f)+when]++
 	w.tracef("FAULT %s: node %d (and %d), for %.1f ms", f, n.number, a.number, float64(lasts)/float64(ms))
 	switch f {

@@ -3,7 +3,6 @@ package sim
 import (
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/views"
@@ -39,7 +38,7 @@ func (w *simWorld) noteService(n *simNode, r *replica.State, now int64) {
 // A verified snapshot is the second of those; see also checkStaging and checkReadBack.
 func (w *simWorld) checkErasure(n *simNode, e *replica.Event, before *replica.State, fx *replica.Effect) {
 	givesUp := fx.Kind == replica.Drop || fx.Kind == replica.Wipe || fx.Kind == replica.Swap
-	if !givesUp || !e.Features.AskBeforeSuffixDrop {
+	if !givesUp {
 		return
 	}
 	if fx.Aside {
@@ -151,10 +150,6 @@ func (w *simWorld) removalsIn(n *simNode, out []views.Effect) (nodes []int) {
 // checkRemoval checks a Raft leader's proposal to remove a node. Every shard must just have been served, and the node
 // must have no copy left, unless that leader has not heard from it for a long time.
 func (w *simWorld) checkRemoval(leader, n *simNode) {
-	if leader.maxVersion < capability.AskBeforeSuffixDrop { // the rule is new in that release
-		return
-	}
-
 	w.counters["giving up: a node's removal is proposed"]++
 	limit := removedWithin + 2*leader.messageLag
 
@@ -176,20 +171,13 @@ func (w *simWorld) checkRemoval(leader, n *simNode) {
 
 // askIfServing passes a node's question to the leader of shard s.
 func (w *simWorld) askIfServing(n *simNode, s int, fx *replica.Effect) {
-	e := replica.Event{Kind: replica.FetchAsked, Shard: s, Epoch: fx.Epoch}
-	if n.maxVersion >= capability.AskBeforeSuffixDrop || !w.plan.movable {
-		e.Until = fx.At
-	}
-	w.toBackup(n, fx.To, fx.Stream, e)
+	w.toBackup(n, fx.To, fx.Stream, replica.Event{Kind: replica.FetchAsked, Shard: s, Epoch: fx.Epoch, Until: fx.At})
 }
 
-// confirmServing passes the leader's response back, in the form of the question's protocol version.
+// confirmServing passes the leader's response back.
 func (w *simWorld) confirmServing(s int, fx *replica.Effect) {
 	e := replica.Event{Kind: replica.ServingConfirmed, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN, Until: fx.At,
 		Snapshot: &replica.SnapshotPart{History: slices.Clone(fx.History)}}
-	if fx.At == 0 {
-		e = replica.Event{Kind: replica.PeerStored, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN}
-	}
 	w.toLeader(fx.Caller.(*simStream), e)
 }
 

@@ -39,7 +39,8 @@ var goldenScripts = map[string][]scene{
 			until: []string{"db-1", "MsgAppResp from db-2, stored up to 6"}},
 		{text: `4. db-1's last promise is 120 ms ago. No lease of db-0's can still run, and without one db-0 serves
 			nothing (R4). So db-1 proposes itself. That is a compare-and-set on the epoch: of two proposals only
-			one can win (R6). From now on db-1 promises no lease of the shard (R3).`,
+			one can win (R6). From now on db-1 promises no lease of the shard (R3). The entry just before is
+			unrelated: a checkpoint, which records how far a store has got (R93).`,
 			until: []string{"db-1", "propose"}},
 		{text: `5. The view service decides: two of three nodes have stored the proposal, so it is part of the state.`,
 			until: []string{"db-1", "replica 0", "view learnt"}},

@@ -61,7 +61,7 @@ func newGoldenTrace(t *testing.T) *goldenTrace {
 		t.Fatal(err)
 	}
 	w := &simWorld{rng: rand.New(constantSource{}), times: rand.New(constantSource{}), only: -1,
-		options: static | previous,
+		options: static,
 		epochs:  map[[2]uint64]shard.View{}, states: map[uint64]string{},
 		written: map[[3]uint64]shard.Entry{}, counters: map[string]int{},
 		versions: map[string]shard.Position{},

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/search"
@@ -33,21 +32,14 @@ func crowdedArray() string {
 	return string(text)
 }
 
-// hasFields reports whether a run has field indexes, once their protocol is active.
-func (w *simWorld) hasFields() bool { return w.hasIndexes() && !w.options.has(earlier|protocol8) }
-
 // changeFields creates and drops some field indexes. If it does both, a slot may pass to another field at once, as it
 // does for a node that skips a cluster state.
 func (w *simWorld) changeFields(fields index.Fields) index.Fields {
-	if !w.hasFields() || w.newest().Version < capability.FieldIndexes {
-		return fields
-	}
-
 	for range 1 + w.rng.IntN(3) {
 		name := simFields[w.rng.IntN(len(simFields))]
 		if slot := slices.Index(fields[:], name); slot >= 0 {
 			fields[slot] = ""
-		} else if w.newest().Version >= index.Since(name) {
+		} else {
 			fields, _ = index.WithField(fields, name)
 		}
 	}
@@ -66,7 +58,7 @@ func (w *simWorld) countPassedSlots(n *simNode, s *index.State, cleared index.Se
 
 // drawFields makes half of the writes set one or both of the indexed attributes.
 func (w *simWorld) drawFields(c *shard.Change) {
-	if c.Op == shard.Delete || c.Fields&shard.OldClient != 0 || w.chance(50) {
+	if c.Op == shard.Delete || w.chance(50) {
 		return
 	}
 

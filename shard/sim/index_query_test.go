@@ -101,7 +101,7 @@ func (w *simWorld) scanIndex(n *simNode, t *simAttempt, read func(*simScan)) {
 		}
 
 		e.Caller = &simCallback{func(reply shard.Reply) {
-			if reply.Refusal == 0 && w.hasFields() {
+			if reply.Refusal == 0 {
 				w.searchFields(n, s, scan)
 			}
 

@@ -35,7 +35,7 @@ func planIndexes(o options, seed uint64, p plan) plan {
 	}
 	p.keys = 2 + rng.IntN(7)
 	p.index.dense = rng.IntN(8)
-	p.diverges, p.oldPeers = false, false // such runs plant users directly on disk, bypassing the indexes
+	p.diverges = false // such runs plant users directly on disk, bypassing the indexes
 
 	return p
 }
@@ -62,9 +62,9 @@ func (w *simWorld) changeIndexes() {
 	}
 	w.enabled = index.Enable(builtIn, w.changeFields(w.enabled.Fields))
 
-	// Runs have the newest protocol from the start, so the first changes stand for the time before it.
+	// The first changes stand for the dense indexes that an earlier release has stored.
 	if w.indexChanges++; w.indexChanges > w.plan.index.dense {
-		w.enabled.Sparse = index.SparseSlots(&w.enabled.Fields, w.newest().Version)
+		w.enabled.Sparse = index.SparseSlots(&w.enabled.Fields)
 	}
 	w.tracef("the enabled indexes are now %02b %q", builtIn, w.enabled.Fields[shard.NumIndexes:])
 

@@ -136,7 +136,12 @@ func (w *simWorld) cancelThenCorrupt() {
 	s := w.moving
 	w.strike(lostNode, old)
 	w.await("the operation was not cancelled", func() bool {
-		return w.topology().Operation.Cancelled || !w.cancel(w.topology(), w.tendMachines(w.topology()))
+		if w.topology().Operation.Cancelled {
+			return true
+		}
+		w.tendMachines(w.topology())
+
+		return !w.cancel(w.topology())
 	})
 	w.await("the move did not end", func() bool { return shard.LearnerOf(&w.newest().Topology, s) == shard.NoNode })
 	w.corruptCopy(w.nodes[w.newest().Views[s].Leader], s, 100)

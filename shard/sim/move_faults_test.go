@@ -3,7 +3,6 @@ package sim
 import (
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
@@ -67,7 +66,7 @@ func (w *simWorld) loseJoiner() {
 	}
 
 	switch {
-	case w.loadEnded || state.Version < capability.StagedSnapshots:
+	case w.loadEnded:
 	case joining < 0 || w.nodes[joining].spare || !slices.ContainsFunc(w.nodes, leaverIsDead) ||
 		slices.ContainsFunc(w.nodes, unsettled) || shard.UnderReplicated(state.Views, joining) > 0:
 		w.after(w.delay(150*ms), w.loseJoiner)

@@ -40,7 +40,7 @@ func (w *simWorld) followAdvice() {
 	}
 	if t := w.topology(); w.recovery.cancels > 0 && t.Operation.Kind != shard.NoOperation && w.chance(20) {
 		w.recovery.cancels--
-		w.cancel(t, up)
+		w.cancel(t)
 	}
 }
 
@@ -160,9 +160,6 @@ func (w *simWorld) remove(n *simNode, up []bool) {
 	in := shard.Intent{Kind: shard.ReplaceNode, Leaving: n.name, Name: fmt.Sprint("new-", t.Revision)}
 	hasMachine := len(shard.NamesOf(t.Slots)) < len(w.nodes)
 	switch {
-	case w.newest().Version < n.maxVersion:
-		n.unwanted = false
-		return
 	case len(shard.Unhealed(t).Ring) > shard.MinNodes && (!hasMachine || w.chance(50)):
 		in.Kind = shard.DrainNode
 	case !hasMachine && n.dead:

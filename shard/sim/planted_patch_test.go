@@ -17,8 +17,7 @@ import (
 type planted struct {
 	file       string
 	rule, name string
-	run        run    // unless test is set; the seed is 0 if none is recorded
-	whyEarlier string // why the run has an earlier protocol
+	run        run // unless test is set; the seed is 0 if none is recorded
 	test       string
 	unreached  string
 	hunks      []hunk
@@ -41,7 +40,7 @@ func readBugs(t *testing.T) (bugs []planted) {
 		diff, _ := io.ReadAll(message.Body)
 		field := message.Header.Get
 		bug := planted{file: filepath.Base(file), rule: field("Rule"), name: field("Bug"),
-			whyEarlier: field("Earlier"), test: field("Test"), unreached: field("Unreached"), hunks: parseHunks(string(diff))}
+			test: field("Test"), unreached: field("Unreached"), hunks: parseHunks(string(diff))}
 		bug.run.seed, err = strconv.ParseUint(cmp.Or(field("Seed"), "0"), 10, 64)
 		if err := errors.Join(err, bug.run.Set(field("Options"))); err != nil {
 			t.Fatalf("%s has an invalid run: %v", file, err)
@@ -114,9 +113,6 @@ func TestPlantedBugsApply(t *testing.T) {
 		}
 		if bug.test != "" && bug.unreached == "" {
 			t.Errorf("%s does not say why the simulator cannot find it", bug.file)
-		}
-		if bug.run.has(notNewest) && bug.whyEarlier == "" {
-			t.Errorf("%s has the options %s, but does not say why it needs an earlier protocol", bug.file, bug.run.options)
 		}
 	}
 }

@@ -130,7 +130,7 @@ func catchBySimulation(t *testing.T, bug planted, binary string) {
 	for _, seeds := range searchesFor(bug) {
 		out := runWithBug(t, bug, binary, "-test.run=^TestSimMany$", "-sim.failures=1", "-sim.with="+bug.run.String(),
 			fmt.Sprint("-sim.from=", seeds.first), fmt.Sprint("-sim.seeds=", seeds.count),
-			fmt.Sprint("-sim.stride=", seeds.stride), fmt.Sprint("-sim.newest=", bug.whyEarlier == ""))
+			fmt.Sprint("-sim.stride=", seeds.stride))
 		found := plantedFailure.FindStringSubmatch(out)
 		if found == nil {
 			continue

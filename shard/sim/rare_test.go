@@ -34,11 +34,10 @@ const (
 	manyWitnessedBatches rare = "many batches of writes end while a shard has a witness"
 	revealedByLateLease  rare = "only a lease that has expired reveals a new leader's writes"
 	emptiedSuffixOnDisk  rare = "an empty suffix is dropped while a slow disk still has the one before"
-	releaseMeetsCancel   rare = "a move releases its witness just after it was cancelled"
 	copyBeforeRecovery   rare = "a node has a stale copy from before a recovery"
 )
 
-// rareRuns has a run for each situation, on the newest protocol if that can reach it.
+// rareRuns has a run for each situation.
 var rareRuns = map[rare]run{
 	displacerLosesRaft:   {options: product, seed: 4503599627370714},
 	repairOfDeposed:      {options: product, seed: 45035996273719386},
@@ -55,9 +54,8 @@ var rareRuns = map[rare]run{
 	leftoverOnWitness:    {options: withResize, seed: 18016201578294046},
 	stepsAfterStall:      {options: withUniqueArrays, seed: 67553994410557609},
 	manyWitnessedBatches: {options: withUniqueArrays, seed: 18014398509482020},
-	revealedByLateLease:  {options: withResize | withFeed | withIndex | withAttributes | withUnique, seed: 72059440319851202},
+	revealedByLateLease:  {options: withResize | withFeed | withIndex | withAttributes | withUnique, seed: 22519844418775746},
 	emptiedSuffixOnDisk:  {options: slow, seed: 76},
-	releaseMeetsCancel:   {options: protocol6 | withResize, seed: 1355},
 	copyBeforeRecovery:   {options: withSlowness, seed: 18016197836290045},
 }
 

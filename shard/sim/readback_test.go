@@ -35,7 +35,7 @@ func (w *simWorld) checkReadBack(n *simNode, e *replica.Event, out []replica.Eff
 	completes := slices.ContainsFunc(out, func(fx replica.Effect) bool {
 		return fx.Kind == replica.Swap || fx.Kind == replica.PersistHistory && !fx.Staged
 	})
-	if completes && e.Features.ReadBacks && (e.Kind != replica.SnapshotRead || e.Reason != "") {
+	if completes && (e.Kind != replica.SnapshotRead || e.Reason != "") {
 		w.fail("R27: node %d accepts a snapshot of shard %d that it has not read back", n.number, e.Shard)
 	}
 }

@@ -19,7 +19,7 @@ type shardRequest struct {
 // So it does if the windows are all that the feed has: its consumers would have read them during a real reboot.
 func (w *simWorld) reboot(n *simNode) {
 	feedsFromWindows := w.options.has(withFeed|withEvents) && w.plan.retention != allEvents
-	if w.options.has(earlier) || w.repeats || feedsFromWindows {
+	if w.repeats || feedsFromWindows {
 		return
 	}
 

@@ -214,7 +214,7 @@ func (w *simWorld) drawVictim() *simNode {
 func (w *simWorld) strike(f fault, n *simNode) {
 	survives := func(m *simNode) bool { return m != n && !m.dead && m.member == memberOf(w.newest(), m.number) }
 	destroys := f == lostNode || f == wipe
-	if destroys && !w.hasMajority(survives) || (destroys || f == corruptData) && w.newest().Version < n.maxVersion {
+	if destroys && !w.hasMajority(survives) {
 		f = stopped
 	}
 

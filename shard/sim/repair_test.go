@@ -131,7 +131,7 @@ func (w *simWorld) sendSnapshotChunk(n *simNode, peer int, r simRepair) {
 	end := func(e replica.Event, history []shard.Position) {
 		ages := replica.AgesOf(n.replicas[s].Log.Window.Chunks, r.last, w.clock(n))
 		e.Kind, e.Shard, e.Epoch = replica.SnapshotEnded, s, fx.Epoch
-		e.Snapshot = &replica.SnapshotPart{History: history, Summed: true}
+		e.Snapshot = &replica.SnapshotPart{History: history}
 		w.toBackup(n, peer, fx.Stream, replica.Event{Kind: replica.AgesCame, Shard: s, Epoch: fx.Epoch, Ages: ages},
 			replica.Event{Kind: replica.SnapshotSummed, Shard: s, Epoch: fx.Epoch, Digest: r.digest}, e)
 	}

@@ -8,8 +8,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"tandem/shard"
 )
 
 // simReport summarises a set of runs.
@@ -62,13 +60,11 @@ func (r *simReport) add(w *simWorld) {
 	}
 }
 
-// isSelected reports whether a run fits -sim.fault and -sim.newest.
+// isSelected reports whether a run fits -sim.fault.
 func isSelected(r run) bool {
-	w := simWorld{options: r.options, seed: r.seed}
-	w.plan, _, _ = planOf(r)
-	hasFault := w.plan.single && w.plan.faults[0] == fault(*simFault)
+	p, _, _ := planOf(r)
 
-	return (*simFault == "" || hasFault) && (!*simNewest || w.fixedVersion() == shard.NewestVersion)
+	return *simFault == "" || p.single && p.faults[0] == fault(*simFault)
 }
 
 // runSeeds adds runs to the report, on all CPUs, until all are done, -sim.failures have failed, or the time of

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/views"
@@ -35,7 +34,7 @@ func planResize(seed uint64, p plan) plan {
 	p.slots = maxSimNodes
 	p.layout = shard.Layout{Nodes: 3 + rng.IntN(5)/3 + rng.IntN(5)/4, Shards: maxSimNodes}
 	p.slow = append(p.slow, slices.Repeat([]int64{2 * ms}, maxSimNodes)...)[:maxSimNodes]
-	p.unequal, p.skipTimingCheck, p.diverges, p.oldPeers, p.raise, p.outage = false, false, false, false, 0, 0
+	p.unequal, p.skipTimingCheck, p.diverges, p.outage = false, false, false, 0
 	p.length = 2500 * ms
 	p.cancels = []int{0, 30, 90}[rng.IntN(3)]
 
@@ -103,7 +102,7 @@ func (w *simWorld) pairOf(s int) (first, second int) {
 // left. Once the load has ended, it only finishes the running operation and removes a dead node.
 func (w *simWorld) operate() {
 	w.after(10*ms+w.delay(60*ms), w.operate)
-	state, t := w.newest(), w.topology()
+	t := w.topology()
 	up := w.tendMachines(t)
 
 	// A dead node that is leaving needs nothing more from the operator.
@@ -112,17 +111,11 @@ func (w *simWorld) operate() {
 	})
 	changesMind := dead >= 0 || !w.loadEnded && w.chance(w.plan.cancels/6)
 	joining := shard.SlotWith(t.Slots, shard.SlotJoining)
-	canSupersede := joining >= 0 && len(shard.NamesOf(t.Slots)) < maxSimNodes && state.Version >= capability.StagedSnapshots
+	canSupersede := joining >= 0 && len(shard.NamesOf(t.Slots)) < maxSimNodes
 
 	switch {
-	case state.Version < w.nodes[0].maxVersion: // so that one version's rules hold for a whole operation
 	case t.Operation.Kind == shard.NoOperation && (!w.loadEnded || dead >= 0):
-		in := w.drawIntent(&t, dead)
-		if state.Version >= capability.ExtendedOperations {
-			w.begin(t, in, up)
-		} else {
-			w.propose(shard.Plan(t, in))
-		}
+		w.begin(t, w.drawIntent(&t, dead), up)
 	case dead >= 0 && (dead != joining || w.chance(20)):
 		w.counters["resize: a lost node gets a new machine during an operation"]++
 		w.startEmpty(w.nodes[dead])
@@ -132,7 +125,7 @@ func (w *simWorld) operate() {
 			w.counters["resize: a joining node is superseded"]++
 		}
 	case changesMind:
-		w.cancel(t, up)
+		w.cancel(t)
 	}
 }
 
@@ -182,7 +175,7 @@ func (w *simWorld) startEmpty(n *simNode) {
 // begin asks for an operation as a node's command does, and reports whether it was accepted.
 func (w *simWorld) begin(t shard.Topology, in shard.Intent, up []bool) bool {
 	in.Address = in.Name
-	t, err := shard.Begin(t, in, w.newest().Views, up, w.newest().Version)
+	t, err := shard.Begin(t, in, w.newest().Views, up)
 	if err != nil {
 		w.tracef("%+v: %v", in, err)
 		return false
@@ -193,12 +186,9 @@ func (w *simWorld) begin(t shard.Topology, in shard.Intent, up []bool) bool {
 }
 
 // cancel is like begin, but undoes the running operation.
-func (w *simWorld) cancel(t shard.Topology, up []bool) bool {
+func (w *simWorld) cancel(t shard.Topology) bool {
 	state := w.newest()
 	undone, err := shard.Undo(t, state.Views, state.Members)
-	if state.Version < capability.ExtendedOperations {
-		undone, err = shard.Cancel(t, state.Views, state.Members, up)
-	}
 	if err != nil {
 		w.tracef("cancel: %v", err)
 		return false
@@ -269,7 +259,7 @@ func (w *simWorld) lose(n *simNode) {
 	w.counters["resize: a node is lost"]++
 	w.kill(n, 0)
 	n.spare, n.dead, n.wasLost = true, true, true
-	if w.plan.single && w.newest().Version >= capability.StagedSnapshots {
+	if w.plan.single {
 		member := n.member
 		w.after(goneAfter, func() { w.checkLostVote(member) })
 	}
@@ -330,11 +320,10 @@ func (w *simWorld) learnTopology(n *simNode, b views.State) {
 		}
 		n.learnt[n.number] = b
 
-		n.sessions[n.number].Version = b.Version
 		lease.Assign(n.sessions, n.number, b.Views, &b.Topology, w.clock(n))
 		for peer := range w.nodes {
 			w.stepSession(n, peer, &lease.Event{Kind: lease.ViewsLearnt, Views: b.Views, Topology: b.Topology,
-				Store: memberOf(&b, peer), Version: b.Version})
+				Store: memberOf(&b, peer)})
 		}
 	})
 }
@@ -344,7 +333,7 @@ func (w *simWorld) learnTopology(n *simNode, b views.State) {
 func (w *simWorld) checkVoters(c *views.Service, inherited int) {
 	t := &c.State.Topology
 	replaces := t.Operation.Kind == shard.ReplaceNode && !t.Operation.Cancelled
-	if replaces && c.State.Version >= capability.StagedSnapshots && len(c.Conf.Voters) > max(len(t.Ring), inherited) {
+	if replaces && len(c.Conf.Voters) > max(len(t.Ring), inherited) {
 		w.fail("R63: got the voters %x during a replacement in a ring of %d nodes", c.Conf.Voters, len(t.Ring))
 	}
 }

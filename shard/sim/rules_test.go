@@ -3,7 +3,6 @@ package sim
 import (
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
@@ -81,9 +80,20 @@ func (w *simWorld) checkReplicaRules(n *simNode, e *replica.Event, before, r *re
 		w.fail("R36: node %d sets the barrier of shard %d before its promises have ended", n.number, r.Shard)
 	}
 
-	givenUp := before.Damage.Reason != "" && r.Damage.Reason == "" && replica.HasRole(before) && r.View == before.View
-	if givenUp && e.Features.ProvenCopies && r.PositionRequests.Newest.Epoch < r.View.Epoch {
+	keepsRole := replica.HasRole(before) && (r.View == before.View || r.View.Backup == n.number)
+	givenUp := before.Damage.Reason != "" && r.Damage.Reason == "" && keepsRole
+	if givenUp && r.PositionRequests.Newest.Epoch < r.View.Epoch {
 		w.fail("R74: node %d gives up its corrupt copy of shard %d before a repair has begun", n.number, r.Shard)
+	}
+
+	asks := r.Backing.ServingAskedAt > before.Backing.ServingAskedAt && e.Kind != replica.SuffixDropDue
+	for i, node := range [...]int{r.View.Leader, r.View.Backup} {
+		connected := node < len(r.Links) && r.Links[node].Stream != 0 &&
+			shard.StoreOf(r.Links[node].Store) == shard.StoreOf(r.Stores[i])
+		if asks && !connected {
+			w.fail("R74: node %d offers to give up its copy of shard %d, but is not connected to the replica on node %d",
+				n.number, r.Shard, node)
+		}
 	}
 
 	current, _ := before.Backing.Upstream.(*simStream)
@@ -122,7 +132,7 @@ func (w *simWorld) checkMoveBegins(s int, v shard.View) {
 // checkVotersLeft checks that the removal of a node, which the Raft leader c proposes, leaves enough voters.
 func (w *simWorld) checkVotersLeft(c *views.Service, node int) {
 	votes := slices.Contains(c.Conf.Voters, c.State.Members[node])
-	if votes && len(c.Conf.Voters) <= shard.MinNodes && c.State.Version >= capability.MajorityKept {
+	if votes && len(c.Conf.Voters) <= shard.MinNodes {
 		w.fail("R76: node %d is removed, although it is one of only %d voters", node, len(c.Conf.Voters))
 	}
 }

@@ -19,19 +19,13 @@ func planStorage(seed uint64, p plan) plan {
 		p.every, p.length, p.reads = 700*ms, 3000*ms, 0.2
 	case 46:
 		p.scrubs, p.shortLog, p.diverges = true, true, true
-		p.faults, p.triggers, p.unequal, p.raise = nil, nil, false, 0
+		p.faults, p.triggers, p.unequal = nil, nil, false
 		p.reads, p.stuck = 0.2, ms
 	case 60:
 		p.outage = shard.RememberFor + 1000*ms
 		p.faults, p.triggers, p.unequal = nil, nil, false
 		p.reads, p.budget, p.lostResponses = 0.1, p.outage+2000*ms, 0
 		p.duplicates = 0 // with duplicates, a client could wait its whole long budget for a final rejection
-	}
-
-	if seed%256 == 62 {
-		p.diverges, p.oldPeers = true, true
-		p.faults, p.triggers, p.unequal, p.raise = nil, nil, false, 0
-		p.reads, p.stuck = 0.2, ms
 	}
 
 	return p
@@ -142,7 +136,7 @@ func (w *simWorld) diverge() {
 	}
 
 	disputed := func() bool {
-		return w.plan.oldPeers || fuller.replicas[0].Scrub.Dispute != "" && other.replicas[0].Scrub.Dispute != ""
+		return fuller.replicas[0].Scrub.Dispute != "" && other.replicas[0].Scrub.Dispute != ""
 	}
 	isKept := func() bool {
 		_, ok := fuller.disk.shards[0].records["only"]
@@ -171,7 +165,7 @@ func (w *simWorld) diverge() {
 	}
 	w.counters["scrub: replicas differ"]++
 
-	if w.chance(50) && !w.plan.oldPeers {
+	if w.chance(50) {
 		w.pause(fuller, 700*ms)
 		if w.chance(50) { // as if the pause had ended the scrub between its two results
 			other.replicas[0].Scrub.Dispute = ""

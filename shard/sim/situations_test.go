@@ -45,13 +45,27 @@ func TestSimIndexes(t *testing.T) {
 	}
 }
 
-// Only static runs upgrade their nodes.
+func TestSimUpgrades(t *testing.T) {
+	runModes(t, map[options]uint64{upgrade: 8, upgrade | static: 16}).require(t, "versions: ",
+		"the newest version is active", "a binary is too old to start", "a running binary is too old and stops",
+		"an erasure is refused before its activation")
+}
+
+func TestSimMigrations(t *testing.T) {
+	report := newReport()
+	for r := (run{product, 0}); report.runs < 8; r.seed += 2 {
+		if p, _, _ := planOf(r); p.migratesFrom > 0 {
+			report.runSeeds(r, 1, 1)
+		}
+	}
+	report.log(t).require(t, "migration: ", "all nodes start", "a majority serves without a node")
+}
+
 func TestSimAttributes(t *testing.T) {
-	report := runModes(t, map[options]uint64{withAttributes: 2, withAttributes | static: 24,
+	report := runModes(t, map[options]uint64{withAttributes: 2, withAttributes | static: 4,
 		withAttributes | withResize: 2, withAttributes | withFeed: 4})
 
-	report.require(t, "attributes: ", "a patch is merged", "a user is replaced", "an old client's update is refused",
-		"refused before activation", "a request is relayed in an earlier version")
+	report.require(t, "attributes: ", "a patch is merged", "a user is replaced")
 	report.require(t, "feed: ", "write delivered")
 }
 
@@ -84,7 +98,7 @@ func TestSimRecovery(t *testing.T) {
 }
 
 func TestSimCommands(t *testing.T) {
-	for _, o := range []options{product, static | previous} {
+	for _, o := range []options{product, static} {
 		report := newReport().runSeeds(run{o, 26}, uint64(len(commands)), 32).log(t)
 		for _, c := range commands {
 			report.require(t, "command: ", string(c))

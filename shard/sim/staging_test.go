@@ -3,20 +3,10 @@ package sim
 import (
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/index"
 	"tandem/shard/replica"
 )
-
-// repairsSafely reports whether a node's cluster has staged snapshots. Static runs activate no real protocol
-// versions, so there the seed decides, unless their version forbids an erasure in place (rule R74).
-func (w *simWorld) repairsSafely(n *simNode) bool {
-	if w.plan.movable {
-		return n.service.State.Version >= capability.StagedSnapshots
-	}
-	return w.seed%16 != 6 || n.service.State.Version >= capability.AskBeforeSuffixDrop
-}
 
 // describeRoom fills in what a node knows about its disk when a part of a snapshot arrives. In some runs the disk is
 // short of room now and then.
@@ -35,7 +25,7 @@ func (w *simWorld) describeRoom(n *simNode, e *replica.Event) {
 func (w *simWorld) checkStaging(n *simNode, before, r *replica.State, out []replica.Effect) {
 	for k := range out {
 		switch fx := &out[k]; {
-		case fx.Kind == replica.Wipe && w.repairsSafely(n) && before.Standing != replica.Learning && before.Log.Submitted > 0:
+		case fx.Kind == replica.Wipe && before.Standing != replica.Learning && before.Log.Submitted > 0:
 			w.fail("R57: node %d wipes its copy of shard %d, which reaches LSN %d, before it has a replacement",
 				n.number, r.Shard, before.Log.Submitted)
 		case fx.Kind == replica.Stage && slices.ContainsFunc(n.replicas, func(other *replica.State) bool {

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/lease"
 	"tandem/shard/views"
@@ -85,7 +84,7 @@ func (w *simWorld) rollBack(n *simNode, c *simCopy, down int64) {
 		w.counters["stale copy: from an earlier start"]++
 	}
 	w.kill(n, down)
-	n.outdated = w.now-c.at > staleAfter && w.newest().Version >= capability.Checkpoints && w.plan.outage == 0
+	n.outdated = w.now-c.at > staleAfter && w.plan.outage == 0
 	n.disk, n.rolledBack, n.rollbackPending = copyDisk(&c.disk), true, true
 	for !n.undetectable && w.chance(40) {
 		w.counters["stale copy: was started while unreachable"]++

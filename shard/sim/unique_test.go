@@ -105,7 +105,7 @@ func planUnique(o options, seed uint64, p plan) plan {
 	}
 	p.keys, p.reads = shard.MaxOwners/p.layout.Shards, min(p.reads, 0.3)
 
-	p.diverges, p.oldPeers, p.raise, p.outage = false, false, 0, 0
+	p.diverges, p.outage = false, 0
 	p.budget = min(max(p.budget, raceBudget), 1200*ms) // see budgetOf
 
 	return p
@@ -331,7 +331,7 @@ func (w *simWorld) probeValues() {
 
 // awaitWrite runs a healthy cluster until a write has its response.
 func (w *simWorld) awaitWrite(op *simOp) {
-	for w.failure == "" && op.respondedAt == 0 && !op.unsupported && !w.anyLost() {
+	for w.failure == "" && op.respondedAt == 0 && !w.anyLost() {
 		if w.until(w.now + 5*ms); w.now > op.invoked+w.plan.budget {
 			w.fail("R68: a value is blocked: the write %+v gets no response from a healthy cluster", op.change)
 		}

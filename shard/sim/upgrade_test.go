@@ -1,9 +1,9 @@
 package sim
 
 import (
-	"cmp"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"slices"
 
 	"tandem/internal/capability"
@@ -12,15 +12,15 @@ import (
 	"tandem/shard/views"
 )
 
-// entryRenew is an entry kind of the next protocol version, which exists only in the simulator. It increments a shard's
-// epoch if the epoch still has the given value.
+// entryRenew is an entry kind of the newest protocol version that exists only in the simulator. It increments a shard's
+// epoch if the epoch still has the given value, and the shard has no learner, which belongs to one epoch (rule R34).
 const entryRenew = 50
 
 func applyRenew(b views.State, numbers []uint64) (views.State, error) {
 	if len(numbers) != 2 || numbers[0] >= uint64(len(b.Views)) {
 		return b, views.ErrState
 	}
-	if v := b.Views[numbers[0]]; v.Epoch == numbers[1] {
+	if v := b.Views[numbers[0]]; v.Epoch == numbers[1] && shard.LearnerOf(&b.Topology, int(numbers[0])) == shard.NoNode {
 		v.Epoch++
 		b.Views = slices.Clone(b.Views)
 		b.Views[numbers[0]] = v
@@ -28,29 +28,24 @@ func applyRenew(b views.State, numbers []uint64) (views.State, error) {
 	return b, nil
 }
 
-// fixedVersion returns the protocol version of all the nodes' binaries. It returns 0 for the static runs whose binaries
-// begin at views.InitialVersion, and may be upgraded.
-func (w *simWorld) fixedVersion() uint64 {
-	mayBeOldest := !w.plan.movable && !w.hasUnique()
-	hasOldNodes := w.plan.raise > 0 || w.plan.oldPeers || w.seed%16 == 6
+// planVersions chooses the runs that upgrade their nodes, and those that begin with a migration. Both restart nodes,
+// which a run with a single fault or a script does not allow for.
+func planVersions(o options, seed uint64, p plan) plan {
+	ordinary := !p.single && p.script == "" && p.command == "" && p.outage == 0 && !p.diverges
+	p.upgrades = ordinary && o.has(upgrade)
 
-	switch {
-	case mayBeOldest && (hasOldNodes || w.options.has(previous)):
-		return 0
-	case w.options.has(previous) && !w.hasUnique() && w.seed%8 == 5:
-		return capability.Resizes
-	case w.options.has(previous):
-		return capability.StagedSnapshots
-	case w.options.has(protocol6):
-		return capability.OnlineLoss
-	case w.options.has(protocol7):
-		return capability.Healing
-	case w.options.has(protocol8):
-		return capability.UniqueElements
-	case w.options.has(protocol9):
-		return capability.FieldIndexes
-	case w.options.has(protocol10):
-		return capability.ThreePings
+	rng := rand.New(rand.NewPCG(seed, 97))
+	if ordinary && !o.has(upgrade) && !p.unequal && rng.IntN(12) == 0 {
+		p.migratesFrom = views.InitialVersion + rng.Uint64N(shard.OldestVersion-views.InitialVersion)
+	}
+
+	return p
+}
+
+// firstBinary returns the highest protocol version that the nodes' binaries support when the run begins.
+func (w *simWorld) firstBinary() uint64 {
+	if w.options.has(upgrade) {
+		return shard.OldestVersion
 	}
 
 	return shard.NewestVersion
@@ -59,10 +54,9 @@ func (w *simWorld) fixedVersion() uint64 {
 // load creates a node's view service for the binary that the node now runs. If that binary is too old, it is upgraded,
 // as an operator would do.
 func (w *simWorld) load(n *simNode) {
-	if w.plan.raise > 0 && w.chance(60) && !w.loadEnded {
-		n.maxVersion = views.InitialVersion + min(uint64(w.rng.IntN(4)), 1)
+	if w.plan.upgrades && w.chance(60) && !w.loadEnded {
+		n.maxVersion = shard.OldestVersion + min(uint64(w.rng.IntN(4)), 1)
 	}
-	n.maxVersion = cmp.Or(w.fixedVersion(), n.maxVersion)
 
 	timing := views.DefaultTiming
 	if w.plan.movable {
@@ -73,19 +67,18 @@ func (w *simWorld) load(n *simNode) {
 	}
 	timing.RaiseAfter = max(w.plan.raise, ms)
 	for {
-		p := views.Process{Member: n.member, Start: n.start, Former: n.former, Least: views.InitialVersion,
-			Most: n.maxVersion, Rules: views.EntryRules}
-		if n.maxVersion > views.InitialVersion {
-			p.Rules = maps.Clone(views.EntryRules)
-			p.Rules[entryRenew] = views.EntryRule{Since: views.InitialVersion + 1, Apply: applyRenew}
-			p.Rules[views.EntryLoss] = w.countingLosses(p.Rules[views.EntryLoss])
-		}
+		p := views.Process{Member: n.member, Start: n.start, Former: n.former, Least: shard.OldestVersion,
+			Most: n.maxVersion, Migrated: w.plan.migratesFrom > 0, Rules: maps.Clone(views.EntryRules)}
+		p.Rules[entryRenew] = views.EntryRule{Since: shard.NewestVersion, Apply: applyRenew}
+		p.Rules[views.EntryLoss] = w.countingLosses(p.Rules[views.EntryLoss])
+		maps.DeleteFunc(p.Rules, func(_ uint64, rule views.EntryRule) bool { return rule.Since > n.maxVersion })
+
 		service, err := views.Load(p, w.plan.layout, timing, n.disk.savedEntries(), w.clock(n))
 		n.service = service
 		if w.plan.zones != nil {
 			n.service.Zone, n.service.FirstSlots = w.plan.zones[n.number], w.founders()
 		}
-		if errors.Is(err, views.ErrVersion) && w.raised && n.maxVersion == views.InitialVersion {
+		if errors.Is(err, views.ErrVersion) && w.raised && n.maxVersion == shard.OldestVersion {
 			w.counters["versions: a binary is too old to start"]++
 			n.maxVersion++
 			continue
@@ -100,16 +93,16 @@ func (w *simWorld) load(n *simNode) {
 // halted upgrades and restarts a node that stopped because its binary is too old for the cluster.
 func (w *simWorld) halted(n *simNode, why string) {
 	w.counters["versions: a running binary is too old and stops"]++
-	if !w.raised || n.maxVersion > views.InitialVersion {
+	if !w.raised || n.maxVersion > shard.OldestVersion {
 		w.fail("node %d halted although its binary is new enough: %s", n.number, why)
 	}
 	n.maxVersion++
 	w.on(n, 0, func() { w.kill(n, w.delay(20*ms)) })
 }
 
-// renew occasionally makes an upgraded node propose an entry of the next version, whichever version is active.
+// renew occasionally makes an upgraded node propose an entry of the newest version, whichever version is active.
 func (w *simWorld) renew(n *simNode) {
-	if w.plan.raise == 0 || n.maxVersion == views.InitialVersion || !w.chance(3) || w.loadEnded {
+	if !w.plan.upgrades || n.maxVersion == shard.OldestVersion || !w.chance(3) || w.loadEnded {
 		return
 	}
 	s := w.rng.IntN(w.plan.layout.Shards)
@@ -119,22 +112,10 @@ func (w *simWorld) renew(n *simNode) {
 	}
 }
 
-// includesAttributes reports whether a simulated protocol version has attributes and times. In runs with upgrades, the
-// next version stands for the one that introduces them. In runs without real versions, the seed decides.
-func (w *simWorld) includesAttributes(version uint64) bool {
-	switch {
-	case w.plan.movable, w.hasUnique():
-		return version >= capability.Attributes
-	case w.plan.raise > 0:
-		return version > views.InitialVersion
-	}
-	return w.seed%16 != 6
-}
-
-// rollUpgrade upgrades the nodes one after the other, so that most runs with attributes reach their activation.
+// rollUpgrade upgrades the nodes one after the other, so that the run is likely to reach the activation.
 func (w *simWorld) rollUpgrade() {
 	for _, n := range w.nodes {
-		if n.maxVersion == views.InitialVersion {
+		if n.maxVersion == shard.OldestVersion {
 			n.maxVersion++
 			w.stopGracefully(n, w.delay(20*ms))
 			break
@@ -143,33 +124,37 @@ func (w *simWorld) rollUpgrade() {
 	w.after(50*ms, func() { w.when(w.healthy, w.rollUpgrade) })
 }
 
-// isPlain reports whether a stream has a protocol version without attributes and times, so that its frames drop them.
-func (w *simWorld) isPlain(from, to *simNode) bool {
-	return w.hasAttributes() && !w.includesAttributes(min(from.service.Mine.Most, to.service.Mine.Most))
+// askTooEarly occasionally asks a node for an erasure that its protocol version lacks. The node must refuse it itself.
+// If it has once known the newer version, that refusal must not be final, even after it has lost its data (rule R66).
+func (w *simWorld) askTooEarly(n *simNode) {
+	isActive := n.service.State.Version >= capability.Erasures
+	n.knewErasures = n.knewErasures || isActive
+	if !w.plan.upgrades || isActive || !w.chance(20) || w.hangs(n) {
+		return
+	}
+
+	s := w.rng.IntN(w.plan.layout.Shards)
+	var refusal shard.Refusal
+	w.step(n, &replica.Event{Kind: replica.WriteAsked, Shard: s, Change: shard.Change{Op: shard.EraseUser, ID: "erased"},
+		Deadline: w.clock(n) + latencyBudget, Lookup: replica.Lookup{Began: w.clock(n)},
+		Caller: &simCallback{receive: func(r shard.Reply) { refusal = r.Refusal }}})
+
+	switch {
+	case refusal == shard.Unsupported && n.knewErasures:
+		w.fail("R66: node %d refuses an erasure as unsupported, although erasures are active", n.number)
+	case refusal == shard.Unsupported:
+		w.counters["versions: an erasure is refused before its activation"]++
+	}
 }
 
-// carried returns an event as it arrives over a stream.
-func (w *simWorld) carried(s *simStream, e replica.Event) replica.Event {
-	if !s.plain {
-		return e
+// checkActivation checks that a replica does nothing but refuse an erasure until erasures are active (rule R66).
+func (w *simWorld) checkActivation(n *simNode, e *replica.Event, out []replica.Effect) {
+	if e.Change.Op != shard.EraseUser || e.Features.Erasures {
+		return
 	}
 
-	e.Entries = slices.Clone(e.Entries)
-	for i := range e.Entries {
-		e.Entries[i].Attributes, e.Entries[i].Created, e.Entries[i].Updated = "", 0, 0
+	refuses := func(fx replica.Effect) bool { return fx.Caller == e.Caller && fx.Reply.Refusal != 0 }
+	if !slices.ContainsFunc(out, refuses) {
+		w.fail("R66: node %d accepts or relays an erasure before its activation", n.number)
 	}
-	if e.Snapshot != nil {
-		e.Snapshot = new(*e.Snapshot)
-		e.Snapshot.Records = slices.Clone(e.Snapshot.Records)
-		for i := range e.Snapshot.Records {
-			u := &e.Snapshot.Records[i]
-			u.Attributes, u.Created, u.Updated = "", 0, 0
-		}
-	}
-	if e.Relayed {
-		w.counters["attributes: a request is relayed in an earlier version"]++
-		e.Change.Attributes, e.Change.Created = "", 0
-		e.Change.Fields = e.Change.Fields&(shard.HasName|shard.HasEmail|shard.HasGroup) | shard.OldClient
-	}
-	return e
 }

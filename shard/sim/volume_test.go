@@ -48,7 +48,7 @@ func (w *simWorld) remount() {
 // surveyVolume returns what a gateway would learn of the members and the volume.
 func (w *simWorld) surveyVolume(v *simVolume) *spare.Survey {
 	state := w.newest()
-	survey := &spare.Survey{Version: state.Version, Members: state.Members, Replaced: state.Replaced, Views: state.Views}
+	survey := &spare.Survey{Members: state.Members, Replaced: state.Replaced, Views: state.Views}
 	store := spare.Store{Node: v.node.number, Member: v.member, Running: v.mounted || v.joins}
 
 	for s, d := range v.disk.shards {

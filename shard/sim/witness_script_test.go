@@ -171,9 +171,7 @@ func (w *simWorld) continueScript(v shard.View, p, q, k *simNode) {
 			w.after(w.delay(200*ms), func() {
 				p.disk.shards[0].purged = len(p.disk.shards[0].wal)
 				w.bootNow(q)
-				if w.repairsSafely(p) {
-					w.expectCatchUp(view())
-				}
+				w.expectCatchUp(view())
 			})
 		})
 

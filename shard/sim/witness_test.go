@@ -34,8 +34,6 @@ func planCluster(o options, seed uint64, drawn plan) plan {
 
 	rng := rand.New(rand.NewPCG(seed, 47))
 	drawn.movable, drawn.resizes = true, o.has(withResize)
-	drawn.oldPeers, drawn.raise = false, 0
-	drawn.diverges = drawn.diverges && drawn.scrubs
 	if o.has(noWitness) && drawn.resizes {
 		return planResize(seed, drawn)
 	}
