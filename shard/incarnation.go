@@ -54,8 +54,8 @@ func IsTagged(incarnation [16]byte) bool { return incarnation[6]>>4 == taggedVer
 
 // TagSuffix returns what follows "epoch-lsn" in a cluster's entity tags: a hyphen and the first eight hex digits of its
 // incarnation. Every cluster counts epochs and LSNs from 1, so without the suffix a new cluster would repeat the tags
-// of an earlier one. Clusters that were founded before v0.3.0 have no suffix, so that their
-// clients' existing tags stay valid.
+// of an earlier one. Clusters that were founded before v0.3.0 have no suffix, so that their clients' existing tags stay
+// valid.
 func TagSuffix(incarnation [16]byte) string {
 	if !IsTagged(incarnation) {
 		return ""

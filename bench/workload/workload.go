@@ -60,7 +60,7 @@ type Workload struct {
 	Accounts bool // see AsAccount
 	Distinct bool // share no email with the users of other seeds; a mix with OpRace implies it
 	Options  bool // races expect emails that are unique per group, and usernames that ignore case
-	Arrays   bool // races are for all four UniqueFields, which needs protocol 8
+	Arrays   bool // races are for all four UniqueFields
 }
 
 // Prepare completes a workload. If no key distribution is set, it uses that of the mix. It also precomputes the Zipf

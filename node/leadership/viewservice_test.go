@@ -15,7 +15,7 @@ func TestStateIsPublishedBeforeItsViews(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	members := []uint64{shard.MemberID(0, [16]byte{1}), shard.MemberID(1, [16]byte{2}), shard.MemberID(2, [16]byte{3})}
 	service, err := views.Load(views.Process{Member: members[0], Most: shard.NewestVersion}, w.Layout,
-		views.DefaultTiming, views.InitialEntries(w.Layout, members), host.Clock())
+		views.DefaultTiming, views.FoundingEntries(w.Layout, views.Bootstrap{Members: members}), host.Clock())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,7 @@ func TestRecoverDirectoriesWithAndWithoutASlot(t *testing.T) {
 	must(t, err)
 
 	members := []uint64{oldMember, memberOf(1), memberOf(2), memberOf(3)}
-	initial := views.InitialEntries(founders, members)
+	initial := views.FoundingEntries(founders, views.Bootstrap{Members: members})
 	known := loadState(t, initial, oldMember)
 	known.Version = wire.Most
 
@@ -130,7 +130,7 @@ func recoversIndexes(t *testing.T, fields index.Fields) {
 	must(t, store.WriteIdentity(before, identity))
 
 	members := []uint64{first, second, memberOf(2), memberOf(3)}
-	initial := views.InitialEntries(founders, members)
+	initial := views.FoundingEntries(founders, views.Bootstrap{Members: members})
 	known := loadState(t, initial, first)
 	known.Version, known.Indexes, known.IndexRevision = wire.Most, shard.IndexBit(shard.GroupIndex), 2
 	known.IndexedFields = fields

@@ -22,7 +22,7 @@ func witnessedCopies(t *testing.T, base shard.Position, missingLSN uint64) []str
 	dirs := []string{t.TempDir(), t.TempDir()}
 	backup, _, backupMember := newStore(t, dirs[0], 1, ring)
 	witness, _, witnessMember := newStore(t, dirs[1], 2, ring)
-	saved := views.InitialEntries(founders, []uint64{memberOf(0), backupMember, witnessMember, memberOf(3)})
+	saved := views.FoundingEntries(founders, views.Bootstrap{Members: []uint64{memberOf(0), backupMember, witnessMember, memberOf(3)}})
 
 	entries := append(nodetest.Log(0, base.LSN+1, 7, base.Epoch), nodetest.Log(0, 8, 9, 3)...)
 	entries[len(entries)-1].ID = shard.ReservationID("email", "ada@example.org")

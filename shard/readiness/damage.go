@@ -26,8 +26,8 @@ type StrandedBackup struct {
 	Reason string // the result of WhyNoTakeover
 }
 
-// describeStranded describes the backups that cannot take over. The text must not contain AskOperator: gateways of
-// earlier releases react to that phrase by advising accept-loss on this node, whose copy is not corrupt.
+// describeStranded describes the backups that cannot take over. The text must not contain AskOperator: that phrase
+// advises accept-loss on this node, whose copy is not corrupt.
 func describeStranded(backups []StrandedBackup) (reasons []string) {
 	shards := map[StrandedBackup][]int{}
 	for _, b := range backups {

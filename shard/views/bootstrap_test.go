@@ -67,8 +67,8 @@ func TestBootstrapIsDeterministic(t *testing.T) {
 	l := shard.Layout{Nodes: 3, Shards: 24}
 	members := []uint64{memberID(0, 3), memberID(1, 2), memberID(2, 1)}
 
-	saved := InitialEntries(l, members)
-	if again := InitialEntries(l, slices.Clone(members)); !sameEntries(again, saved) {
+	saved := FoundingEntries(l, Bootstrap{Members: members})
+	if again := FoundingEntries(l, Bootstrap{Members: slices.Clone(members)}); !sameEntries(again, saved) {
 		t.Errorf("the second bootstrap: got %v, want %v", again, saved)
 	}
 

@@ -31,7 +31,7 @@ func goldenMembers() []uint64 {
 // goldenBytes returns an example of each encoding, by the name of its file.
 func goldenBytes() map[string][]byte {
 	members := goldenMembers()
-	initial := InitialEntries(threeBySix, members)
+	initial := FoundingEntries(threeBySix, Bootstrap{Members: members})
 	start := Start{Number: 7, Nonce: 1 << 60}
 	proposals := []shard.Proposal{
 		propose(3, shard.View{Epoch: 5, Leader: 1, Backup: 2, InSync: true}),
@@ -135,7 +135,7 @@ func TestGoldenBootstrapIsLoaded(t *testing.T) {
 	members := goldenMembers()
 	mine := Process{Member: members[0], Most: InitialVersion, Rules: EntryRules}
 
-	c, err := Load(mine, threeBySix, DefaultTiming, InitialEntries(threeBySix, members), 0)
+	c, err := Load(mine, threeBySix, DefaultTiming, FoundingEntries(threeBySix, Bootstrap{Members: members}), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -54,7 +54,7 @@ func TestLoadRejectsCorruptState(t *testing.T) {
 
 func TestLoadRejectsAnotherLayout(t *testing.T) {
 	members := threeMembers()
-	saved := InitialEntries(threeBySix, members)
+	saved := FoundingEntries(threeBySix, Bootstrap{Members: members})
 	mine := Process{Member: members[0], Most: InitialVersion, Rules: EntryRules}
 
 	if _, err := Load(mine, shard.Layout{Nodes: 3, Shards: 30}, DefaultTiming, saved, 0); !errors.Is(err, ErrState) {
@@ -98,7 +98,7 @@ func TestLedAloneFollowsMembershipChanges(t *testing.T) {
 			node: 0, want: []bool{false, false, false}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			saved := InitialEntries(threeByThree, members)
+			saved := FoundingEntries(threeByThree, Bootstrap{Members: members})
 			_, hard, _, _ := decodeSaved(saved)
 			first := hard.GetCommit() + 1
 			hard.Commit = proto.Uint64(hard.GetCommit() + c.committed)

@@ -57,7 +57,7 @@ func TestNothingIsSentBeforeHandshake(t *testing.T) {
 	members := threeMembers()
 	mine := Process{Member: members[0], Start: Start{Number: 1, Nonce: 1}, Least: InitialVersion, Most: InitialVersion,
 		Rules: EntryRules}
-	c, err := Load(mine, threeByThree, DefaultTiming, InitialEntries(threeByThree, members), 0)
+	c, err := Load(mine, threeByThree, DefaultTiming, FoundingEntries(threeByThree, Bootstrap{Members: members}), 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,9 +22,6 @@ type Copies struct {
 
 	Replaced  []uint64 `json:"replaced,omitempty"`  // the former members
 	Recovered uint64   `json:"recovered,omitempty"` // the epoch of the latest "node recover"
-
-	// VersionPending means that a later version than Version may become active without any further upgrade.
-	VersionPending bool `json:"versionPending,omitempty"`
 }
 
 // Store describes a store that no process runs on. It is also the output of "node copies".

@@ -116,8 +116,7 @@ func isNew(p Plan) bool {
 }
 
 // awaitFounding waits until the indexes in Plan.Indexes are ready on both replicas of every shard, and every node
-// knows that the unique constraints among them are verified. It also waits for the protocol version, before which
-// a new cluster refuses attributes.
+// knows that the unique constraints among them are verified.
 func awaitFounding(ctx context.Context, p Plan) error {
 	wanted, err := index.ParseList(p.Indexes)
 	if err != nil {
@@ -126,7 +125,7 @@ func awaitFounding(ctx context.Context, p Plan) error {
 
 	for deadline := time.Now().Add(StartLimit); time.Now().Before(deadline); {
 		ready := map[string]int{}
-		verified, pending := 0, false
+		verified := 0
 		for _, addr := range p.Addrs {
 			// If the query fails, none of this node's replicas count as ready.
 			var list textapi.IndexList
@@ -139,15 +138,10 @@ func awaitFounding(ctx context.Context, p Plan) error {
 
 			response, _ = Query(addr, "UNIQUE LIST")
 			verified += countVerified(response, wanted.Unique)
-
-			var copies textapi.Copies
-			response, err = Query(addr, "COPIES")
-			_ = json.Unmarshal([]byte(response), &copies) // an earlier release may not know the command
-			pending = pending || err != nil || copies.VersionPending
 		}
 
 		missing := slices.ContainsFunc(index.Names(wanted), func(name string) bool { return ready[name] != 2*p.Shards })
-		if !missing && verified == len(wanted.Unique)*len(p.Addrs) && !pending {
+		if !missing && verified == len(wanted.Unique)*len(p.Addrs) {
 			return nil
 		}
 
@@ -156,7 +150,7 @@ func awaitFounding(ctx context.Context, p Plan) error {
 		}
 	}
 
-	return fmt.Errorf("%w: the new cluster's protocol version or indexes are not ready after %v; see the logs in %s",
+	return fmt.Errorf("%w: the new cluster's indexes are not ready after %v; see the logs in %s",
 		ErrProcess, StartLimit, p.Dir)
 }
 

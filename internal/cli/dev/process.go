@@ -38,8 +38,7 @@ const PollInterval = 50 * time.Millisecond
 // other.
 const minProcesses = 4
 
-// noDrain makes a gateway stop without waiting for a load balancer to drain it, since a local cluster has none. The
-// setting is passed as an environment variable because gateways of earlier releases would reject an unknown flag.
+// noDrain makes a gateway stop without waiting for a load balancer to drain it, since a local cluster has none.
 const noDrain = "TANDEM_DRAIN=0s"
 
 // noNotify keeps a child from telling systemd that the service in which the cluster runs has started.
