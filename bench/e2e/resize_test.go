@@ -92,11 +92,6 @@ func TestNodesChangeUnderTLS(t *testing.T) {
 	}
 }
 
-func changeJSON(change cluster.Change) string {
-	text, _ := json.Marshal(change) // strings can always be encoded
-	return string(text)
-}
-
 // change asks the gateway to add, drain or replace a node. It retries, because the request may be rejected until the
 // cluster notices that a process has just started or disconnected.
 func (c *testCluster) change(change cluster.Change) {

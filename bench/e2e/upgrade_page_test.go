@@ -22,7 +22,7 @@ func TestUpgradePage(t *testing.T) {
 	newest := firstTableRow(t, string(text))
 	for column, want := range map[string]string{
 		"Release":        proc.BuildLabels("")["version"],
-		"Protocols":      fmt.Sprint(wire.Least, " to ", wire.Most),
+		"Protocols":      fmt.Sprint(wire.Least, " and ", wire.Most),
 		"Data formats":   fmt.Sprint(store.OldestFormat, " to ", store.NewestFormat),
 		"Backup formats": fmt.Sprint("1 to ", manifest.Format),
 	} {

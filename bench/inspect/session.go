@@ -99,7 +99,8 @@ func discoverGreeting(address string) (shard.Greeting, error) {
 
 // optionalFields has, for each operation, the fields of a record that it sets only if their bit is in "fields".
 var optionalFields = map[string]map[string]int{
-	"update":  {"name": shard.HasName, "email": shard.HasEmail, "group": shard.HasGroup, "attributes": shard.HasAttributes},
+	"update": {"name": shard.HasName, "email": shard.HasEmail, "group": shard.HasGroup,
+		"attributes": shard.HasAttributes},
 	"replace": {"created": shard.HasCreated},
 }
 

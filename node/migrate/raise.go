@@ -1,10 +1,7 @@
 package migrate
 
 import (
-	"errors"
-
 	"tandem/node/store"
-	"tandem/shard"
 	"tandem/shard/views"
 )
 
@@ -22,20 +19,8 @@ func prepareRaise(dir string, format int) (Plan, error) {
 	}
 	defer store.CloseStopped(stopped)
 
-	var saved []views.SavedEntry
-	if store.HasRaft(stopped.DB) {
-		saved, err = store.ReadRaftState(stopped.DB)
-	}
-	if store.IsDiskError(err) {
-		return Plan{}, err
-	}
+	last, _, err := store.LastState(stopped)
+	plan.Done = !views.NeedsMigration(&last)
 
-	process := views.Process{Member: shard.PlaceholderMember(0, 0), Least: shard.OldestVersion,
-		Most: shard.NewestVersion, Rules: views.EntryRules}
-	service, loadErr := views.Load(process, views.SavedLayout(saved, stopped.Identity.Shards), views.DefaultTiming, saved, 0)
-
-	// A store whose Raft state is unreadable tells nothing, and no release could go on with that state anyway.
-	plan.Done = errors.Join(err, loadErr) == nil && !views.NeedsMigration(service)
-
-	return plan, nil
+	return plan, err
 }

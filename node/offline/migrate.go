@@ -13,10 +13,9 @@ import (
 )
 
 // migrateHelp is the help text of "node migrate".
-const migrateHelp = "Prepares the data directory of a cluster older than v0.10.0 for this release, in place, keeping " +
-	"every user and ETag. Stop the cluster, run it on every node, then start the cluster with the same settings. " +
-	"It is safe to interrupt and to repeat. The older program cannot open the directory afterwards. " +
-	"A directory of v0.1.0 is verified first, and only it needs --mark-corrupt, --name or --cluster."
+const migrateHelp = "Stop all nodes and gateways, and run this on every node. It works in place, keeps every user " +
+	"and ETag, and is safe to interrupt and to repeat. The older program cannot open the directory afterwards. " +
+	"A directory of v0.1.0 is verified first, and the last three flags are only for that release."
 
 // Migrate holds the flags of "node migrate".
 type Migrate struct {

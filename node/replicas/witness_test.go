@@ -85,9 +85,7 @@ func TestSuffixIsFetchedInValidFrames(t *testing.T) {
 			if m == nil || len(m.Entries) == 0 || m.LSN != suffix.End {
 				t.Fatalf("users of %d bytes: no entries after %d; lost: %q", text, len(got), lost)
 			}
-			for _, entry := range m.Entries {
-				got = append(got, entry)
-			}
+			got = append(got, m.Entries...)
 		}
 		if !slices.Equal(got, want) || frames < 3 {
 			t.Errorf("users of %d bytes: got %d entries in %d frames, want the %d in several", text, len(got), frames, count)

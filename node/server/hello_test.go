@@ -1,6 +1,7 @@
 package server
 
 import (
+	"net"
 	"testing"
 
 	"tandem/node/bus"
@@ -31,7 +32,7 @@ func TestAHelloFromAcrossARecovery(t *testing.T) {
 		theirs.Recovered = c.recovered
 		theirs.Roster = shard.Roster{Revision: 3, Slots: []shard.Slot{{Name: "added", Status: shard.SlotActive}}}
 
-		rejection := checkHello(w, peer.Introduce(wire.Hello, 1, theirs))
+		rejection := checkHello(w, peer.Introduce(wire.Hello, 1, theirs), &net.TCPAddr{})
 		if accepted := rejection == nil; accepted != c.accepted {
 			t.Errorf("%s: accepted: got %v, want %v", name, accepted, c.accepted)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"tandem/node/wal/format"
 	"tandem/shard"
+	"tandem/shard/views"
 	"tandem/shard/walcheck"
 )
 
@@ -113,6 +114,34 @@ func OpenStopped(dir string, options StoppedOptions) (s Stopped, err error) {
 	s.Unreadable, err = UnreadableShards(s.DB)
 
 	return s, err
+}
+
+// LastState returns the cluster state at the end of a stopped store's Raft log, and its Raft term. It returns zero
+// values if the Raft state is missing or corrupt.
+func LastState(s Stopped) (views.State, uint64, error) {
+	if !HasRaft(s.DB) {
+		return views.State{}, 0, nil
+	}
+
+	saved, err := ReadRaftState(s.DB)
+	if IsDiskError(err) {
+		return views.State{}, 0, err
+	}
+	if err != nil || len(saved) == 0 {
+		return views.State{}, 0, nil
+	}
+
+	process := views.Process{Member: shard.PlaceholderMember(0, 0), Least: shard.OldestVersion,
+		Most: shard.NewestVersion, Rules: views.EntryRules}
+	service, err := views.Load(process, views.SavedLayout(saved, s.Identity.Shards), views.DefaultTiming, saved, 0)
+	if errors.Is(err, views.ErrVersion) {
+		return views.State{}, 0, err
+	}
+	if err != nil {
+		return views.State{}, 0, nil
+	}
+
+	return views.LastState(service)
 }
 
 // RaiseFormat does what Extend does, for the store of a stopped node. It leaves the WAL to the node, which can recover

@@ -96,7 +96,7 @@ func splitWords(name string) string {
 // hiddenFields are the fields of events and effects that a trace omits, because they are constant or of no interest to
 // a reader. timeFields are those that hold a time on a node's clock.
 var (
-	hiddenFields = strings.Fields("Compares Kind Now Shard Caller Stream Store Lease At About Wall Began Current Exists Version " +
+	hiddenFields = strings.Fields("Kind Now Shard Caller Stream Store Lease At About Wall Began Current Exists Version " +
 		"Data To History Records Deadline Text Ages Node Fit Others Prompt LeastDelay Features Room Stores Tenure Wrote AsideKind Tally")
 	timeFields = strings.Fields("Until FreeFrom")
 )

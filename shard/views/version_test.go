@@ -105,7 +105,9 @@ func (n *serviceNet) needsMigration(i int) bool {
 		n.t.Fatal(err)
 	}
 
-	return NeedsMigration(c)
+	last, _, _ := LastState(c)
+
+	return NeedsMigration(&last)
 }
 
 // The snapshot keeps the founders' version throughout, and the commit index is not saved after the last entry.
@@ -171,5 +173,24 @@ func TestAMigratedClusterServesOnlyInTheNewestVersion(t *testing.T) {
 			n.run(3*sec, func() bool { return n.nodes[missing].state.Version != 0 })
 			n.wantVersion("on the node that was missing", missing, shard.NewestVersion)
 		}
+	}
+}
+
+// A store that joined sooner would get a state for which it refuses to start again.
+func TestNoStoreJoinsBeforeTheVersionIsRaised(t *testing.T) {
+	n := newNetFoundedAt(t, 3, 30, InitialVersion)
+	n.run(2*sec, nil)
+	n.least, n.most = shard.OldestVersion, []uint64{shard.NewestVersion, shard.NewestVersion, shard.NewestVersion}
+	n.wipe(2)
+	n.restart(0)
+	n.restart(1)
+	n.start(2)
+
+	for range 30 {
+		n.hello(2)
+		n.run(80*msec, nil)
+	}
+	if got := n.nodes[2].service.State.Version; got != 0 {
+		t.Errorf("the new store got a state with version %d", got)
 	}
 }
