@@ -7,12 +7,12 @@ import (
 
 // prepareRaise plans the migration of a directory whose format this build reads as it is.
 func prepareRaise(dir string, format int) (Plan, error) {
-	plan := Plan{Format: format, Done: format == store.NewestFormat, dir: dir}
-	if format != store.Format {
-		return plan, nil
+	if format == store.NewestFormat {
+		return Plan{Format: format, Done: true}, nil
 	}
 
-	// The last release shares its format with the one before. Its directories stay as they are, to allow a rollback.
+	// The format does not tell the cluster's release. A directory that needs no migration stays as it is, so that the
+	// last release can still open it.
 	stopped, err := store.OpenStopped(dir, store.StoppedOptions{Copy: true, AsNode: true})
 	if err != nil {
 		return Plan{}, err
@@ -20,7 +20,6 @@ func prepareRaise(dir string, format int) (Plan, error) {
 	defer store.CloseStopped(stopped)
 
 	last, _, err := store.LastState(stopped)
-	plan.Done = !views.NeedsMigration(&last)
 
-	return plan, err
+	return Plan{Format: format, Done: !views.NeedsMigration(&last), dir: dir}, err
 }

@@ -194,3 +194,21 @@ func TestNoStoreJoinsBeforeTheVersionIsRaised(t *testing.T) {
 		t.Errorf("the new store got a state with version %d", got)
 	}
 }
+
+// The entry of a migration would stop the nodes of the last release, whichever node leads.
+func TestAMigratedNodeRollsBesideTheLastRelease(t *testing.T) {
+	for migrated := range 3 {
+		n := newNetFoundedAt(t, 3, 31, shard.OldestVersion-2)
+		n.most = slices.Repeat([]uint64{shard.OldestVersion}, 3)
+		n.most[migrated] = n.least
+		n.restartEach()
+		n.run(2*sec, nil)
+
+		n.least, n.migrated = shard.OldestVersion, true
+		n.install(migrated, shard.NewestVersion)
+		n.run(3*sec, nil)
+		for i := range n.nodes {
+			n.wantVersion("after the upgrade of one node", i, shard.OldestVersion)
+		}
+	}
+}
