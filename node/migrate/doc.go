@@ -3,9 +3,8 @@
 // A migrated directory has store.NewestFormat. No earlier release opens it, and its node raises the cluster's protocol
 // version without waiting for the other members (rule R22). From store.OldestFormat on, only that number changes.
 //
-// Format 2 is converted in place, to the layout of format 5. Both
-// formats store users, bucket counts and epoch histories under the same keys with the same values, so no user is
-// copied and every ETag stays as it is. These parts differ:
+// Format 2 is converted in place, to the layout of format 5. Both store users, bucket counts and epoch histories under
+// the same keys with the same values, so no user is copied and every ETag stays as it is. These parts differ:
 //
 //	part          format 2                           format 5
 //	WAL           RocksDB's, and archive/            the node's own, created at its first start

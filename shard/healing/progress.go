@@ -8,8 +8,8 @@ import (
 	"tandem/shard/views"
 )
 
-// Progress is what a shard's leader reports of its repair and its move. The zero value neither starts
-// a healing nor interrupts a move.
+// Progress is what a shard's leader reports of its repair and its move. The zero value neither starts a healing nor
+// interrupts a move.
 type Progress struct {
 	Intact  bool    `json:"intact,omitempty"`  // the leader's replica can be copied
 	Blocked bool    `json:"blocked,omitempty"` // it cannot, or the learner does not accept it
