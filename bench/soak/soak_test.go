@@ -172,7 +172,7 @@ func TestALostUpdateIsFound(t *testing.T) {
 			if response.ID == "" {
 				w.Header().Set("Content-Type", "application/problem+json")
 				w.WriteHeader(http.StatusNotFound)
-				fmt.Fprint(w, `{"title":"Not Found","status":404,"detail":"user a does not exist"}`)
+				fmt.Fprint(w, `{"title":"Not Found","status":404,"code":"user_not_found","detail":"user a does not exist"}`)
 				return
 			}
 			_ = json.NewEncoder(w).Encode(response)
