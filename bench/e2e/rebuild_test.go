@@ -41,6 +41,8 @@ func epochsOf(t *testing.T, c *testCluster, node int) (epochs uint64, inSync int
 
 // wipeAndRebuild creates users, deletes the first node's data directory, calls slow to throttle the rebuild, and
 // restarts the node. The argument changes is the maximum number of view changes per shard until the node is in sync.
+//
+// Its callers must not run in parallel: other clusters would starve this one of CPU time, which changes views too.
 func (c *testCluster) wipeAndRebuild(t *testing.T, users []workload.User, changes int, slow func()) {
 	t.Helper()
 	c.createAll(t, users)
@@ -64,7 +66,6 @@ func (c *testCluster) wipeAndRebuild(t *testing.T, users []workload.User, change
 // send only what it has room for. The slowness is not treated as a failure: the only view changes are those needed for
 // the node to rejoin.
 func TestNodeWithASlowDiskIsRebuilt(t *testing.T) {
-	t.Parallel()
 	c, control := startWithShims(t)
 	users := make([]workload.User, 3000)
 	for i := range users {
@@ -123,7 +124,6 @@ func slowLink(t *testing.T, target string, rate *atomic.Int64) string {
 // A node that lost its data directory is rebuilt over a link so slow that the data in flight takes long to arrive. No
 // connection breaks because of that, so the only view changes are those needed for the node to rejoin.
 func TestNodeIsRebuiltOverASlowLink(t *testing.T) {
-	t.Parallel()
 	plan, rate := planTest(t, 3), &atomic.Int64{}
 	nodes := func(first string) string {
 		return fmt.Sprintf("db-0=%s,db-1=%s,db-2=%s", first, plan.Addrs[1], plan.Addrs[2])
