@@ -62,6 +62,8 @@ func TestNextStep(t *testing.T) {
 			want: PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},
 		{name: "a repair beside a witness", change: witnessed(shard.SlotActive),
 			want: PlannerStep{Waiting: "shard 0 is being repaired on a"}},
+		{name: "a repair whose backup is gone", change: witnessed(shard.SlotActive), presence: [5]Presence{0: Gone},
+			want: PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},
 		{name: "a repair whose witness is gone", change: witnessed(shard.SlotActive), presence: [5]Presence{2: Gone},
 			want: PlannerStep{Entry: entryNumbers(EntryWitness, 0, 5, 6, 1, 0, 0, 0, 0)}},
 		{name: "the leaving backup may be a straggler", change: witnessed(shard.SlotLeaving),
