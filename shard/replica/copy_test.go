@@ -16,7 +16,8 @@ func TestASuffixIsSetAsideUnlessItsShardIsInSync(t *testing.T) {
 			learn(shard.View{Epoch: 2, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}),
 			learn(shard.View{Epoch: 3, Backup: 1, InSync: inSync}), Event{Kind: SuffixDropDue})
 		last := effects[len(effects)-1] // in sync, the leader's response decides
-		if inSync && last.Kind != SendServingQuery || !inSync && (last.Kind != Drop || !last.Aside) {
+		asks, setsAside := last.Kind == SendServingQuery, last.Kind == Drop && last.Aside
+		if asks != inSync || setsAside == inSync {
 			t.Errorf("in sync %t: got effects %+v", inSync, effects)
 		}
 	}
