@@ -28,7 +28,7 @@ const (
 	maxRate       = 1_000_000
 
 	minTime     = time.Millisecond
-	maxDeadline = time.Duration(shard.RememberFor / 10 * 9) // retries must end before the nodes forget the request id
+	maxDeadline = time.Duration(shard.WriteLife) // retries must end before the nodes forget the request id
 )
 
 // check validates the settings and returns the ring and the shard layout. Errors wrap proc.ErrSettings.

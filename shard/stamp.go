@@ -7,16 +7,22 @@ import (
 	"slices"
 )
 
-// A stamp names a moment in a way that every gateway of a cluster understands, without a wall clock: it lists what
-// the boot-time clocks of a gateway and of some nodes showed then (rule R83). Its text is the URL-safe base64 of a
-// list of readings. Each has 4 bytes for the id of a process and 8 for its clock in ns, both big-endian.
+// A stamp names a moment in a way that every gateway of a cluster understands, without a wall clock (rule R83). Its text
+// is the URL-safe base64 of a list of readings. Each has 4 bytes for the id of a clock and 8 for its time in ns, both
+// big-endian.
+//
+// The last reading is of the cluster's clock, and fixes when a write expires. The others are of the boot-time clocks of
+// a gateway and of some nodes. They let a gateway reject an old stamp by itself, also beside the last release.
 
 const (
-	// driftDivisor bounds how much the rates of two clocks differ: by one sixth, as for the default leases.
+	// driftDivisor bounds how much the rates of two boot-time clocks usually differ: by one sixth.
 	driftDivisor = 6
 
-	// StampLife is how long after its stamp a write may start, in ns. Even on the slowest clock, that ends before a
-	// node forgets the request id of a write that followed the stamp.
+	// clusterClockID stands for the cluster's clock in a stamp.
+	clusterClockID = 0
+
+	// StampLife is how long after its stamp a write may start, in ns. The rest of RememberFor allows for a leader
+	// whose reading of the cluster's clock is behind the stamp's.
 	StampLife = RememberFor / 10 * 8
 
 	// maxReadingError limits how early a stamp's spare readings may be. To a gateway that knows such a clock better,
@@ -28,6 +34,7 @@ const (
 
 	processBytes = 4
 	readingBytes = processBytes + 8
+	stampBytes   = (maxReadings + 1) * readingBytes // at most
 )
 
 // ClockSample relates the clock of a process to the local one. At the local time At, it was ahead by Least to Most ns.
@@ -43,7 +50,8 @@ func drift(s ClockSample, now int64) int64 { return max(now-s.At, 0) / driftDivi
 func ClockError(s ClockSample, now int64) int64 { return s.Most - s.Least + 2*drift(s, now) }
 
 // NewStamp returns a stamp for a moment no later than now, from the most precise samples. It reorders them.
-func NewStamp(samples []ClockSample, now int64) string {
+// reading is the cluster's clock at that moment, or 0 if no node has it.
+func NewStamp(samples []ClockSample, now, reading int64) string {
 	slices.SortFunc(samples, func(a, b ClockSample) int { return cmp.Compare(ClockError(a, now), ClockError(b, now)) })
 
 	var raw []byte
@@ -54,8 +62,24 @@ func NewStamp(samples []ClockSample, now int64) string {
 		raw = binary.BigEndian.AppendUint32(raw, s.Process)
 		raw = binary.BigEndian.AppendUint64(raw, uint64(now+s.Least-drift(s, now)))
 	}
+	if reading != 0 {
+		raw = binary.BigEndian.AppendUint32(raw, clusterClockID)
+		raw = binary.BigEndian.AppendUint64(raw, uint64(reading))
+	}
 
 	return base64.RawURLEncoding.EncodeToString(raw)
+}
+
+// StampExpiry returns when a write with a valid stamp expires on the cluster's clock, or 0 if the stamp does not say.
+func StampExpiry(stamp string) int64 {
+	var buffer [stampBytes]byte
+	raw, _ := base64.RawURLEncoding.AppendDecode(buffer[:0], []byte(stamp))
+	last := raw[max(len(raw)-readingBytes, 0):]
+	if len(last) < readingBytes || binary.BigEndian.Uint32(last) != clusterClockID {
+		return 0
+	}
+
+	return int64(binary.BigEndian.Uint64(last[processBytes:])) + StampLife
 }
 
 // StampAge returns an upper bound on a stamp's age. It returns StampLife for an older stamp, and for one that has none
@@ -64,7 +88,7 @@ func NewStamp(samples []ClockSample, now int64) string {
 // One clock's bound is too low if a hypervisor has stopped it, so the age is at least what any clock has certainly
 // advanced since its reading.
 func StampAge(stamp string, samples []ClockSample, now int64) (age int64, ok bool) {
-	var buffer [maxReadings * readingBytes]byte
+	var buffer [stampBytes]byte
 	raw, err := base64.RawURLEncoding.AppendDecode(buffer[:0], []byte(stamp))
 	if err != nil || len(raw) == 0 || len(raw)%readingBytes != 0 {
 		return StampLife, false

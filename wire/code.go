@@ -28,4 +28,5 @@ const (
 	Backfilling                      // this replica is still building the index; the other replica may have it
 	TooMany                          // too many users of one shard have the filter's email, or are in a search's index
 	Unsupported                      // the request needs a protocol version that the cluster has not activated
+	Outdated                         // the node may know of later views than a count's survey names
 )

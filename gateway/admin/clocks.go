@@ -6,7 +6,6 @@ import (
 
 	"tandem/internal/api"
 	"tandem/shard"
-	"tandem/wire/textapi"
 )
 
 // clockOffset returns how far a node's wall clock is ahead of ours, in ns, given its reading during a query that has
@@ -53,24 +52,4 @@ func clockFindings(process string, skew int64) []api.Finding {
 
 	return []api.Finding{degraded(what, "synchronize the machines' clocks, as with NTP: until then, writes or "+
 		"backups get wrong times, which restore --at needs")}
-}
-
-// standstillShownFor is how long a standstill of a node's clock is reported. It outlasts a weekend.
-const standstillShownFor = 72 * time.Hour
-
-// standstillHints reports a recent standstill. It is no finding, because it is over and leaves nothing to repair.
-func standstillHints(status textapi.Status) []string {
-	if status.ClockStood == nil {
-		return nil
-	}
-
-	lasted := time.Duration(status.ClockStood.Milliseconds) * time.Millisecond
-	ago := time.Duration(status.ClockStood.SecondsAgo) * time.Second
-	if lasted == 0 || ago > standstillShownFor {
-		return nil
-	}
-
-	return []string{fmt.Sprintf("the clock of %s stood still for %v, %s ago, so reads may have been stale: stop a node "+
-		`before its virtual machine is paused or migrated; see "Consistency" in docs/guarantees.md`, status.Node, lasted,
-		shard.Quantity(int(ago.Minutes()), "minute"))}
 }

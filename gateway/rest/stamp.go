@@ -13,7 +13,8 @@ import (
 // recent stamp, and few responses need to carry one.
 const renewAfter = int64(500 * time.Millisecond)
 
-// readStamp sets c.expires from the request's stamp, if it has one (rule R83). It returns the stamp for the response.
+// readStamp sets c.expires and c.expiry from the request's stamp, if it has one (rule R83). It returns the stamp for the
+// response.
 func readStamp(service *Service, c *call, now int64) (fresh string, invalid *response) {
 	values := c.req.Header[api.StampHeader]
 	if values == nil {
@@ -29,6 +30,11 @@ func readStamp(service *Service, c *call, now int64) (fresh string, invalid *res
 			api.StampHeader+": expected "+api.NoStamp+", or this header's value from a response")
 	}
 
+	reading := router.ClusterClock(service.Router, now)
+	c.expiry = shard.StampExpiry(values[0])
+	if c.expiry != 0 && reading != 0 {
+		age = min(max(age, shard.StampLife-(c.expiry-reading)), shard.StampLife)
+	}
 	c.expires = now + shard.StampLife - age
 	if age < renewAfter {
 		return "", nil
@@ -41,7 +47,7 @@ func readStamp(service *Service, c *call, now int64) (fresh string, invalid *res
 		return "", nil
 	}
 
-	return shard.NewStamp(clocks, now), nil
+	return shard.NewStamp(clocks, now, reading), nil
 }
 
 // stampProblem rejects a write whose stamp has expired, and returns nil for any other request. Call it after reading

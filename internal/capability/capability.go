@@ -10,6 +10,7 @@ const (
 	RememberedAuth = 12 // the cluster state records that gateways must ask for tokens
 	RemovedStores  = 12 // the cluster state records the stores that have left
 	Erasures       = 12 // a shard can have erasures
+	ConfirmedReads = 12 // no node takes a lease for proof, so no takeover waits for a promise
 )
 
 // Capabilities of a connection, which has those of the version that it has negotiated. Kinds and fields are those of
@@ -18,6 +19,9 @@ const (
 	PagePositions = 12 // the position in the log that a Page reflects
 	AuthFrames    = 12 // Message.Auth
 	ErasureFrames = 12 // the operation Erase, and the kind Erasures
+
+	ClusterClock = 12 // clocks and deadlines are on the cluster's clock
+	Surveys      = 12 // Message.Survey, Message.Urged, and the code Outdated
 
 	ArrayConditions = 12 // every operator of a selection looks into arrays
 )

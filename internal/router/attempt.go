@@ -27,6 +27,8 @@ const (
 type attempt struct {
 	sent    int64 // when it was queued at a link
 	startBy int64 // the node must not start the attempt after this time
+
+	period shard.Period // of a write: the same on the cluster's clock; see periodAt
 }
 
 // stepProgress tracks the attempts to deliver one request: an operation's Message, or the request of its current step.
@@ -107,6 +109,9 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 		timeout = shortTimeout
 	case bypassedIn(p.views, op.retry.view) == 1<<node: // the attempt may still succeed, but nothing waits for it
 		timeout = usual
+	case awaitsBackup(p.views, op.retry.view, node):
+		// A needless retry would make a rejection wait for the backup twice (rule R20).
+		timeout = max(timeout, transitTo(&p.views.Nodes[op.retry.view.Backup])/2)
 	}
 	op.retry.waiting = true
 	op.retry.due = a.sent + int64(timeout)
@@ -125,7 +130,14 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	}
 
 	// From here on the attempt is pending, so it must get exactly one reply, even if it cannot be queued.
-	turn := int(tally.sent)
+	links := p.views.Nodes[node].Links
+	var link *Link
+	if links != nil {
+		link = links[int(tally.sent)%len(links)] // all first attempts share one, so that a socket write can carry many
+	}
+	if link != nil && op.request.Kind == wire.Write {
+		a.period = periodAt(link, w, a, op.open)
+	}
 	op.open = append(op.open, a)
 	op.pending++
 	op.sent++
@@ -133,14 +145,11 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	tally.sent++
 
 	to := replyTo{operation: i, step: op.step, node: node}
-	links := p.views.Nodes[node].Links
-	if links == nil {
+	if link == nil {
 		w.replies <- reply{err: notMemberError(p.views.Nodes[node].Name), attempt: a, to: to}
 		return
 	}
 
-	// All first attempts at a node use the same link (connection), so that one socket write can carry many of them.
-	link := links[turn%len(links)]
 	r := request{message: op.request, reply: w.replies, attempt: a, to: to}
 	if writesUser(op) {
 		r.conditions = &op.Conditions
@@ -151,6 +160,11 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	default:
 		w.replies <- reply{err: queueFullError(link.name), attempt: a, to: to}
 	}
+}
+
+// awaitsBackup reports whether a node's response must wait for the backup of a view.
+func awaitsBackup(set *ViewSet, v shard.View, node int) bool {
+	return node == v.Leader && v.InSync && !conductOf(&set.Nodes[v.Backup]).straggles
 }
 
 // checkAttempts takes the reply to operation i, if the pass has one, and otherwise checks for a timeout. A response

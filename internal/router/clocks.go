@@ -4,8 +4,62 @@ import (
 	"slices"
 	"time"
 
+	"tandem/internal/capability"
+	"tandem/internal/host"
 	"tandem/shard"
 )
+
+// clockOffset is a lower bound on how far the cluster's clock is ahead of this machine's, in ns (rule R118).
+type clockOffset struct {
+	by, at      int64 // at is when it was measured
+	isConnected bool  // the connection that has measured it is still open
+}
+
+// publishOffset publishes what a session knows of the cluster's clock. A node of the last release does not have it.
+func publishOffset(link *Link, s *session, isConnected bool) {
+	if s.codec.Version() >= capability.ClusterClock {
+		link.shared.Store(&clockOffset{by: s.clockOffset, at: host.Clock(), isConnected: isConnected})
+	}
+}
+
+// ClusterClock estimates the cluster's clock from the latest report of any node. It returns 0 if there has been none.
+func ClusterClock(router *Router, now int64) int64 {
+	var latest *clockOffset
+	for _, node := range router.Views.Load().Nodes {
+		for _, link := range node.Links {
+			if o := link.shared.Load(); o != nil && (latest == nil || o.at > latest.at) {
+				latest = o
+			}
+		}
+	}
+	if latest == nil {
+		return 0
+	}
+
+	return now + latest.by
+}
+
+// periodAt returns when a write's attempt may start on the cluster's clock. The first attempt of a write without a stamp
+// fixes Wave.Expiry. The result is zero if the link has no connection that tells that clock.
+func periodAt(link *Link, w *Wave, a attempt, open []attempt) shard.Period {
+	offset := link.shared.Load()
+	if offset == nil || !offset.isConnected {
+		return shard.Period{}
+	}
+	if w.Expiry == 0 {
+		w.Expiry = a.sent + offset.by + shard.WriteLife
+	}
+
+	// These are the attempts that acceptReply takes for expired, if this one is rejected.
+	var abandoned int64
+	for _, earlier := range open {
+		if earlier.startBy <= a.sent {
+			abandoned = max(abandoned, earlier.period.Deadline)
+		}
+	}
+
+	return shard.PeriodOf(w.Expiry, a.startBy+offset.by, abandoned)
+}
 
 // AppendClocks appends a sample of this process's own clock, and one of each node that has ever been connected.
 func AppendClocks(samples []shard.ClockSample, router *Router, now int64) []shard.ClockSample {
@@ -50,11 +104,11 @@ func HasLease(router *Router, at int64) bool {
 }
 
 // sampleRoundTrip publishes what a handshake or a ping has shown between the times asked and now: the session's
-// clockOffset, and the link's transit time.
+// uptimeOffset, and the link's transit time.
 func sampleRoundTrip(link *Link, s *session, asked, now int64) {
 	// The node has read its clock at some moment of the round trip, so the offset is known only to within that.
-	link.clock.Store(&shard.ClockSample{Process: s.process, At: now, Least: s.clockOffset,
-		Most: s.clockOffset + now - asked})
+	link.clock.Store(&shard.ClockSample{Process: s.process, At: now, Least: s.uptimeOffset,
+		Most: s.uptimeOffset + now - asked})
 
 	s.roundTrips = append(s.roundTrips, time.Duration(now-asked))
 	s.roundTrips = s.roundTrips[max(len(s.roundTrips)-keptRoundTrips, 0):]

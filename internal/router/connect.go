@@ -119,16 +119,17 @@ func currentGreeting(router *Router) shard.Greeting {
 // newSession returns the session of a connection whose handshake has succeeded.
 func newSession(c *peer.Conn) session {
 	return session{
-		conn:        c.Raw,
-		in:          c.In,
-		codec:       c.Codec.WithBuffers(),
-		incarnation: c.Theirs.Incarnation,
-		recovered:   c.Theirs.Recovered,
-		tagSuffix:   shard.TagSuffix(c.Theirs.Incarnation),
-		process:     uint32(c.Theirs.Nonce),
-		clockOffset: c.Offset,
-		largePass:   make(chan struct{}),
-		ended:       make(chan struct{}),
+		conn:         c.Raw,
+		in:           c.In,
+		codec:        c.Codec.WithBuffers(),
+		incarnation:  c.Theirs.Incarnation,
+		recovered:    c.Theirs.Recovered,
+		tagSuffix:    shard.TagSuffix(c.Theirs.Incarnation),
+		process:      uint32(c.Theirs.Nonce),
+		clockOffset:  c.Offset,
+		uptimeOffset: c.Uptime,
+		largePass:    make(chan struct{}),
+		ended:        make(chan struct{}),
 	}
 }
 

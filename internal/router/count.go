@@ -15,9 +15,10 @@ import (
 // ShardCounts is the result of a count.
 type ShardCounts struct {
 	Total        uint64 // of all shards
-	NodesTouched int    // how many nodes have reported the counts
+	NodesTouched int    // how many nodes have taken part
 
 	filter shard.Filter // selects the users that are counted
+	survey survey       // it holds for the rest of the query too
 	counts []uint64     // by shard: the number of users
 	nodes  []int        // by shard: the node that reported the count
 
@@ -47,6 +48,7 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 	cause := ErrNotAttempted
 	var backfill error // the latest error from a replica that is still building the index; it gives the progress
 	previous := router.Views.Load().Views
+	surveysLeft := maxSurveys
 
 	for round := 0; host.Clock() < deadline && !host.IsClosed(cancel); round++ {
 		// After a view change, nodes that kept failing may work again. Changed views are always in a new array.
@@ -93,13 +95,18 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 		}
 
 		// Ask the nodes. An invalid response precedes any frame that has failed, so it counts as the first failure.
-		frames := planCount(views, cover, toCount, excluded.split, filter)
+		result.survey = withoutSurvey(set, cover)
+		if surveysLeft > 0 {
+			result.survey = planSurvey(set, cover, excluded)
+		}
+		frames := planCount(views, cover, toCount, excluded.split, filter, result.survey.revision)
+		frames = append(frames, surveyFrames(result.survey, maskOf(cover))...)
 		responses, failed, err := awaitAll(router, sendFrames(router, frames), deadline, cancel)
 		if invalid, why := addCounts(set, &result, frames, responses); why != nil {
 			failed, err = invalid, why
 		}
 		if err == nil {
-			result.NodesTouched = countNodes(result.nodes)
+			result.NodesTouched = bits.OnesCount64(result.survey.nodes | maskOf(result.nodes))
 			return result, nil
 		}
 		if IsFinal(err) {
@@ -108,6 +115,12 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 
 		// Prepare the next round, which avoids the replica that has failed.
 		router.metrics.Retried(string(RetryCover))
+		if isSurveyRefused(frames[failed], err) {
+			surveysLeft--
+			cause = err
+			host.Await(set.Changed, surveyPause)
+			continue
+		}
 		Exclude(excluded, frames[failed], err)
 		if !awaitsTakeover || !errors.Is(cause, errLink) { // the leader's failure explains more than its backup's refusal
 			cause = err
@@ -116,7 +129,10 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 			backfill = err
 		}
 		if excluded.isLate {
-			toCount = uncounted(frames, failed)
+			surveysLeft = 0 // only counts that were confirmed can be kept
+			if result.survey.revision == 0 {
+				toCount = uncounted(frames, failed)
+			}
 		}
 	}
 
@@ -136,17 +152,11 @@ func uncounted(frames []NodeFrame, failed int) (shards []uint64) {
 }
 
 // countNodes returns the number of distinct nodes in cover, which has a node for each shard.
-func countNodes(cover []int) int {
-	var used uint64
-	for _, node := range cover {
-		used |= 1 << node
-	}
-	return bits.OnesCount64(used)
-}
+func countNodes(cover []int) int { return bits.OnesCount64(maskOf(cover)) }
 
 // planCount returns the frames that count some shards. cover[s] is the node that is to count shard s.
-func planCount(views []shard.View, cover []int, shards []uint64, split []splitting, filter shard.Filter) (
-	frames []NodeFrame) {
+func planCount(views []shard.View, cover []int, shards []uint64, split []splitting, filter shard.Filter,
+	revision uint64) (frames []NodeFrame) {
 	for _, s := range shards {
 		// The shard joins a frame for its node, unless the node's rejections have led to smaller frames.
 		node := cover[s]
@@ -159,6 +169,7 @@ func planCount(views []shard.View, cover []int, shards []uint64, split []splitti
 		if i < 0 || split[node] == byShard {
 			i = len(frames)
 			m := newQuery(wire.Count, wire.CountBy, filter)
+			m.Survey = revision
 			frames = append(frames, NodeFrame{node: node, message: m, roles: roles, small: IsLookup(filter)})
 		}
 		frames[i].message.Set = append(frames[i].message.Set, s)
@@ -179,6 +190,9 @@ func addCounts(set *ViewSet, result *ShardCounts, frames []NodeFrame, responses 
 	for i, response := range responses {
 		node := frames[i].node
 		shards := frames[i].message.Set
+		if len(shards) == 0 { // it was only a survey
+			continue
+		}
 		if response.Kind != kind || len(response.Counts) != len(shards) {
 			return i, miscountError(set.Nodes[node].Name)
 		}

@@ -47,6 +47,7 @@ var (
 	errLink           = errors.New("link failure")       // the node did not respond at all
 	errNotSent        = errors.New("not sent")           // the frame certainly did not leave the gateway
 	errPersistent     = errors.New("persistent failure") // the node has long been unreachable or unable to serve
+	errOutdated       = errors.New("outdated")           // the node may know of later views than a survey names
 	errClusterUnknown = errors.New("cluster unknown")    // the node or the gateway has no cluster yet
 )
 
@@ -68,6 +69,7 @@ var ErrBackfilling = errors.New("backfilling")
 // an index (a backfill) counts as a persistent failure, since it takes far longer than a request's deadline.
 var rejectionClasses = map[wire.Code][]error{
 	wire.Stuck:       {errPersistent},
+	wire.Outdated:    {errOutdated},
 	wire.NoIndex:     {ErrNoIndex},
 	wire.Backfilling: {ErrBackfilling, errPersistent},
 	wire.TooMany:     {ErrTooMany},
@@ -140,6 +142,11 @@ func notMemberError(node string) error {
 // queueFullError reports that a queue on the way to a node had no room.
 func queueFullError(node string) error {
 	return classified{errors.New("too many requests are queued for " + node), []error{errLink, errNotSent}}
+}
+
+// justConnectedError reports that a write was queued before its connection had told the cluster's clock.
+func justConnectedError(node string) error {
+	return classified{errors.New("the connection to " + node + " has only just opened"), []error{errLink, errNotSent}}
 }
 
 // timeoutError reports that a node did not respond in time.

@@ -28,7 +28,8 @@ type Link struct {
 	delays      admit.Slack       // the recent delays behind slack; only runLink's goroutine may use it
 
 	// runLink's goroutine publishes the following values, and any other may read them.
-	clock     atomic.Pointer[shard.ClockSample] // of the node; nil before the first connection
+	clock     atomic.Pointer[shard.ClockSample] // of the node's uptime; nil before the first connection
+	shared    atomic.Pointer[clockOffset]       // nil until a node has reported the cluster's clock
 	confirmed atomic.Pointer[int64]             // when the last answered ping was sent
 	pace      atomic.Pointer[admit.Pace]        // nil until the node first refuses a request, and without Config.Paced
 	slack     atomic.Pointer[time.Duration]     // added to the link's timeouts

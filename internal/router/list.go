@@ -84,6 +84,7 @@ func PlanPage(l shard.Layout, q api.ListQuery, first int, c ShardCounts) (frames
 		// shard is asked only for as many users as the page still has room for.
 		m := newQuery(wire.List, wire.ListBy, c.filter)
 		m.Shard = uint64(segment.Shard)
+		m.Survey = c.survey.revision
 		m.Offset, m.Limit = segment.Offset, q.Limit
 		if !q.Walk && i == len(segments)-1 {
 			m.Limit = remaining

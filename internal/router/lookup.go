@@ -182,6 +182,9 @@ func checkLookups(result *Result, w *Wave) error {
 			result.touched |= op.unique.touched
 		}
 		touch(result, op.Outcome.node)
+		if other := shard.PeerIn(op.retry.view, op.Outcome.node); op.Outcome.Message.Touched > 1 && other != shard.NoNode {
+			touch(result, other)
+		}
 	}
 
 	return nil

@@ -40,6 +40,8 @@ func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *req
 			r.reply <- reply{message: withoutErasures(), attempt: r.attempt, to: r.to}
 		case version < capability.ErasureFrames && m.Kind == wire.Erasures: // so its cluster cannot have any
 			r.reply <- reply{message: &wire.Message{Kind: wire.Page}, attempt: r.attempt, to: r.to}
+		case version >= capability.ClusterClock && m.Kind == wire.Write && r.attempt.period == shard.Period{}:
+			failRequest(r, justConnectedError(link.name))
 		case len(out.pending) >= maxPending:
 			failRequest(r, queueFullError(link.name))
 		default:
@@ -62,7 +64,10 @@ func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message 
 	m := out.scratch
 	*m = *r.message
 	m.ID = out.lastID
-	m.Deadline = r.attempt.startBy + s.clockOffset // on the node's clock; only write frames carry this field
+	m.Earliest, m.Deadline = r.attempt.period.Earliest, r.attempt.period.Deadline // only write frames carry these
+	if s.codec.Version() < capability.ClusterClock {
+		m.Deadline = r.attempt.startBy + s.clockOffset
+	}
 	if r.conditions != nil {
 		m.Match = wireCondition(r.conditions.IfMatch, s.tagSuffix)
 		m.Unless = wireCondition(r.conditions.IfNoneMatch, s.tagSuffix)

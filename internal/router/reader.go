@@ -2,6 +2,7 @@ package router
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -62,9 +63,10 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 
 			switch m.Kind {
 			case wire.Pong:
-				// Replace the node's clock reading by its offset from the gateway's clock. Network delay can only make
-				// the offset too small, so a deadline converted to the node's clock errs on the early side (rule R18).
-				m.Clock -= host.Clock()
+				// Replace the node's readings by their offsets from the gateway's clock. Network delay can only make an
+				// offset too small, so a converted deadline errs on the early side.
+				now := host.Clock()
+				m.Clock, m.Uptime = m.Clock-now, cmp.Or(m.Uptime, m.Clock)-now
 			case wire.Private:
 				if !adoptPrivate(link, s.incarnation, m, quit) {
 					return

@@ -47,22 +47,28 @@ func readScan(router *Router, j *Job) error {
 	}
 
 	// Choose a node for each shard. A count finds the nodes that work. A cheap search by indexes is as quick to show a
-	// failure, so it counts only after one, or to avoid a straggler.
+	// failure, so it counts only after one, or to avoid a straggler. Otherwise its survey goes out with its first frames.
 	set := router.Views.Load()
 	nodes, err := shard.Cover(router.Layout, set.Views, j.excluded.unresponsive, j.excluded.rejected, j.turn)
 	isQuick := usesIndexes && !isFullScan
 	hasFailed := j.failure != nil || err != nil
-	if !isQuick || hasFailed || Stragglers(set) != 0 {
+	var surveyed survey
+	var unsent []NodeFrame
+	if isQuick && !hasFailed && Stragglers(set) == 0 {
+		surveyed = planSurvey(set, nodes, j.excluded)
+		unsent = surveyFrames(surveyed, 0)
+	} else {
 		counts, err := CountAll(router, shard.Filter{}, j.excluded, j.turn, exchangeEnd(j, exchangeTimeout), j.Cancel)
 		endQueryPhase(j, PhaseCounts)
 		if err != nil {
 			return err
 		}
 		set = router.Views.Load()
-		nodes = counts.nodes
+		nodes, surveyed = counts.nodes, counts.survey
 	}
 	defer endQueryPhase(j, PhasePages)
 
+	j.Result.touched |= surveyed.nodes
 	touch(&j.Result, nodes...)
 	if isFullScan {
 		nodes = shard.Spread(nodes, set.Views, j.excluded.rejected)
@@ -76,7 +82,7 @@ func readScan(router *Router, j *Job) error {
 
 	for {
 		// Stop if nothing is left to ask. A page that need not be full may end sooner, once its cursor has advanced.
-		frames := planScan(j, set, nodes, parallel)
+		frames := planScan(j, set, nodes, parallel, surveyed.revision)
 		mayEndEarly := !j.plan.fullPages && frontier(&j.scan) != j.query.After
 		if len(frames) == 0 || (mayEndEarly && host.Clock() >= shortPageAt) {
 			break
@@ -85,6 +91,10 @@ func readScan(router *Router, j *Job) error {
 			return fmt.Errorf("%w: %w", ErrDeadline, errScanUnfinished)
 		}
 
+		var surveying exchange
+		if unsent != nil {
+			surveying = sendFrames(router, unsent)
+		}
 		switch {
 		case usesIndexes && running.nodes != 0:
 			// Send nothing, because the responses that are on their way will usually complete the page.
@@ -94,6 +104,14 @@ func readScan(router *Router, j *Job) error {
 			startExchanges(router, j, &running, frames)
 		}
 		parallel = j.plan.fullPages
+
+		// No response may be used unless the survey succeeds. If it fails, the next attempt begins with a count.
+		if unsent != nil {
+			if _, failed, err := awaitAll(router, surveying, exchangeEnd(j, exchangeTimeout), j.Cancel); err != nil {
+				return retryWithout(router, j, unsent[failed], err)
+			}
+			unsent = nil
+		}
 
 		// Take the responses of the next node that finishes. Even after an error, some of them count.
 		got := <-running.ended

@@ -21,7 +21,7 @@ const (
 //
 // A frame by indexes has as many of a node's shards as it can, because each has little work. A scan keeps a frame busy
 // with one shard.
-func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFrame) {
+func planScan(j *Job, set *ViewSet, nodes []int, parallel bool, survey uint64) (frames []NodeFrame) {
 	progress := &j.scan
 
 	// Once an ordered search has more matches than the page holds, only users before the last of them matter.
@@ -67,6 +67,7 @@ func planScan(j *Job, set *ViewSet, nodes []int, parallel bool) (frames []NodeFr
 		}
 		m := &wire.Message{Kind: wire.Search, Shard: uint64(s), After: []byte(rest.after), Selection: &own}
 		m.Limit = uint64(room)
+		m.Survey = survey
 		if own.Index != "" {
 			pageBegins, _ := firstUnfinished(progress) // s, or an earlier shard
 			m.Set = []uint64{uint64(s)}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"tandem/internal/api"
@@ -35,7 +36,8 @@ type session struct {
 	ended     chan struct{} // closed by runLink, together with conn
 
 	// Each pong from the node updates the following fields.
-	clockOffset   int64           // a lower bound on the node's clock minus the gateway's, in nanoseconds
+	clockOffset   int64           // a lower bound on wire.Message.Clock minus the gateway's clock, in nanoseconds
+	uptimeOffset  int64           // likewise for the node's boot-time clock
 	failingChecks string          // the node's health checks that fail
 	pings         []int64         // when each unanswered ping was sent, oldest first
 	roundTrips    []time.Duration // the latest ones, beginning with the handshake
@@ -53,6 +55,8 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 	readFailure := make(chan error, 1)
 	go readLink(link, s, responses, readFailure, quit)
 	link.version.Store(new(s.codec.Version()))
+	publishOffset(link, &s, true)
+	defer publishOffset(link, &s, false)
 
 	out := outgoing{pending: map[uint64]request{}, scratch: &wire.Message{}, holdTimer: time.NewTimer(maxHold)}
 	defer link.pace.Store(nil)
@@ -96,6 +100,7 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 				pace = adjustPace(link, pace, out.pending, batch)
 			}
 			deliverResponses(link, out.pending, batch, &s)
+			ping = len(s.pings) == 0 && slices.ContainsFunc(batch, isOverdue) // one of the clocks may have leapt
 
 		case response := <-link.State:
 			response <- api.NodeHealth{Up: true, FailingChecks: s.failingChecks}
@@ -160,6 +165,8 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 	}
 }
 
+func isOverdue(m *wire.Message) bool { return m.Kind == wire.Error && m.Code == wire.Overdue }
+
 // writeFrames sends frames, if there are any.
 func writeFrames(conn net.Conn, frames []byte, timeout time.Duration) error {
 	if len(frames) == 0 {
@@ -175,7 +182,8 @@ func writeFrames(conn net.Conn, frames []byte, timeout time.Duration) error {
 func deliverResponses(link *Link, pending map[uint64]request, batch []*wire.Message, s *session) {
 	for _, m := range batch {
 		if m.Kind == wire.Pong {
-			s.clockOffset = m.Clock // readLink has already converted the node's time to an offset
+			s.clockOffset, s.uptimeOffset = m.Clock, m.Uptime // readLink has already converted the times to offsets
+			publishOffset(link, s, true)
 			s.failingChecks = m.Text
 			if len(s.pings) > 0 { // pongs come in the order of their pings
 				asked := s.pings[0]

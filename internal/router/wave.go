@@ -32,6 +32,10 @@ type Wave struct {
 	Cancel     <-chan struct{} // once it is closed, Do acts as if the deadline had passed; may be nil
 	Expires    int64           // if not 0, the deadline is no later than this
 
+	// Expiry is the reading of the cluster's clock after which no write may start. If it is 0, the first attempt sets it.
+	// It is never converted again, so a stop of this machine's clock cannot extend it (rule R118).
+	Expiry int64
+
 	// HasLeft, if not nil, reports whether the client has stopped waiting. A client that gave up may have sent a newer
 	// write, which an attempt of this one would overwrite, so that is like Cancel. Do asks before it sends anything.
 	HasLeft func(now int64) bool
@@ -84,7 +88,7 @@ type Outcome struct {
 func NextWave(last *Wave, n int) *Wave {
 	if last != nil && !last.shared && n <= cap(last.Operations) {
 		last.Operations = last.Operations[:n]
-		last.Expires = 0
+		last.Expires, last.Expiry = 0, 0
 		last.HasLeft = nil
 		return last
 	}
@@ -158,6 +162,10 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 		if w.HasLeft != nil && w.HasLeft(p.now) {
 			p.deadline = min(p.deadline, p.now)
 			p.hasLeft = true
+			p.from, p.to = 0, len(w.Operations)
+		}
+		if isRefusal(p.got) && w.Expiry != 0 && ClusterClock(router, p.now) > w.Expiry { // as after a paused machine
+			p.deadline = min(p.deadline, p.now)
 			p.from, p.to = 0, len(w.Operations)
 		}
 
@@ -286,3 +294,5 @@ func finishOperation(router *Router, w *Wave, op *Operation, p *pass) {
 func hasOutcome(op *Operation) bool { return op.Outcome.Message != nil || op.Outcome.Err != nil }
 
 func isReply(got reply) bool { return got.message != nil || got.err != nil }
+
+func isRefusal(got reply) bool { return got.message != nil && got.message.Kind == wire.Error }

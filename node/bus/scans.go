@@ -14,6 +14,7 @@ type ScanRequest struct {
 	Purpose   ScanPurpose
 	Opened    chan<- ShardScan
 	Confirmed chan shard.Reply
+	Survey    uint64 // see wire.Message
 	Email     string // for ScanEmail
 	// MinLSN is the LSN that RocksDB must have before the scan opens. If it is 0, Purpose decides whether to wait.
 	MinLSN uint64

@@ -55,6 +55,7 @@ func QueryPeer(wiring *Wiring, slot shard.Slot, further ...PeerQuery) (textapi.S
 	}
 
 	for _, query := range further {
+		_ = conn.Raw.SetDeadline(time.Now().Add(timeout))
 		_, _ = io.WriteString(conn.Raw, query.Command+"\n")
 		if err := lines.Decode(query.Response); err != nil {
 			return status, err

@@ -37,6 +37,7 @@ func asidePruning(node *bus.Node, db store.DB, wiring asideWiring) store.AsidePr
 	return store.AsidePruning{
 		Dir:       node.Config.Data,
 		Answers:   *wiring.Answers.Load(),
+		Known:     *wiring.Aside.Load(),
 		Clock:     host.Clock,
 		Ages:      *wiring.Ages.Load(),
 		KeepFor:   shard.AsideFor(int64(node.Config.PurgeWithin)),

@@ -37,12 +37,14 @@ func newChunkFrame(kind wire.Kind, request bus.CatchUp) *wire.Message {
 // sendChunk queues the frames of a chunk, followed by a ping that measures how long the chunk delays other traffic. It
 // returns the frames' approximate size in bytes. If the peer does not read them in time, it closes the connection.
 // After reconnecting, the replicas compare their log positions and continue from there.
-func sendChunk(link *bus.Link, stream uint64, frames []*wire.Message) int {
+func sendChunk(c *catchUpSession, stream uint64, frames []*wire.Message) int {
+	link := c.link
 	timeout := time.After(sendTimeout)
 
 	ping := &wire.Message{Kind: wire.Ping, ID: uint64(host.Clock())}
 	size := 0
 	for _, m := range append(frames, ping) {
+		m.Clock = bus.ClusterClock(c.node)
 		select {
 		case link.Out <- []bus.Outbound{{Stream: stream, Message: m}}:
 		case <-timeout:

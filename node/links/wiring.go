@@ -7,7 +7,6 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/lag"
-	"tandem/shard/lease"
 	"tandem/wire/peer"
 )
 
@@ -19,10 +18,10 @@ type Wiring struct {
 
 	Connections chan<- bus.PeerConnection // to the view service
 	Leases      chan<- bus.LeaseEvent
-	Leaps       chan<- lease.Leap
 
 	Lag      bus.Latest[lag.Lag]
 	Private  *atomic.Pointer[shard.Private]
+	Ahead    *atomic.Pointer[int64]
 	CalledAt *atomic.Pointer[int64]
 }
 
@@ -34,9 +33,9 @@ func Wire(w *bus.Wiring, other int) *Wiring {
 		Stopping:    w.Stopping,
 		Connections: w.Views.Connections,
 		Leases:      w.Leases.In,
-		Leaps:       w.Leaps,
 		Lag:         bus.ReadOnly(w.Leases.Lag),
 		Private:     w.Cluster.Private,
+		Ahead:       w.Cluster.Ahead,
 		CalledAt:    &w.CalledAt[other],
 	}
 }

@@ -103,10 +103,9 @@ func awaitCurrent(handles *bus.Replicas) error {
 
 		for _, info := range bus.InspectReplicas(handles) {
 			r := &info.State
-			why := replica.NotServing(r, info.Now)
-			served := why == "" || replica.NotServing(r, began) == "" // leases may all arrive expired (rule R107)
+			why := replica.NotServing(r, began, info.Now)
 			skipped := r.Damage.Reason != "" || !holdsData(r)
-			current[r.Shard] = current[r.Shard] || served || skipped
+			current[r.Shard] = current[r.Shard] || why == "" || skipped
 			if current[r.Shard] {
 				continue
 			}

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/internal/durable"
 	"tandem/node/store"
@@ -72,7 +71,7 @@ func purge(node *bus.Node, handles *bus.Replicas, wiring *Wiring, began time.Tim
 
 		for i, s := range shards {
 			progress <- purgeProgress{step: fmt.Sprintf("compacting replicas (%d of %d)", i+1, len(shards))}
-			failed[s] = errors.Join(failed[s], purgeShard(handles, s))
+			failed[s] = errors.Join(failed[s], purgeShard(node, handles, s))
 		}
 
 		progress <- purgeProgress{step: "waiting for the old WAL segments to expire and be removed"}
@@ -185,7 +184,7 @@ func sweepShard(handles *bus.Replicas, sweeps chan<- bus.SweepRequest, s int) (e
 // purgeShard compacts a replica, unless its files contain no deleted or overwritten entries. After a compaction it
 // pauses, so that client requests get their share of the disk. It fails with store.ErrStore or store.ErrFull, or if the
 // replica is corrupt.
-func purgeShard(handles *bus.Replicas, s int) error {
+func purgeShard(node *bus.Node, handles *bus.Replicas, s int) error {
 	info, ok := bus.InspectReplica(handles, s)
 	if !ok { // the replica has moved away, and its files go with it
 		return nil
@@ -199,7 +198,7 @@ func purgeShard(handles *bus.Replicas, s int) error {
 	// A snapshot brings recent writes along to recognize retries. They may be of deleted users, but must expire first.
 	stamp, err := store.SnapshotTime(db, s)
 	if err == nil && stamp != 0 {
-		for bus.InRequestWindow(stamp, host.Clock()) {
+		for bus.InRequestWindow(stamp, bus.ClusterClock(node)) {
 			time.Sleep(pollInterval)
 		}
 		_, err = store.EraseWindow(db, s, stamp)

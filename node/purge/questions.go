@@ -87,7 +87,7 @@ func mergeAnswers(known map[string]replica.LeaderAnswer, result nodeAnswers,
 // ask asks one node for its verdicts on some copies, and sends them to results. It runs as a goroutine. This node does
 // not dial itself, because its address may work only for others.
 func ask(wiring *bus.Wiring, node int, slot shard.Slot, copies []store.AsideCopy, results chan<- nodeAnswers) {
-	until := host.Clock() + replica.AnswerLife
+	asked := host.Clock()
 
 	verdicts := make([]replica.Verdict, len(copies))
 	var queries []bus.PeerQuery
@@ -97,8 +97,7 @@ func ask(wiring *bus.Wiring, node int, slot shard.Slot, copies []store.AsideCopy
 			command := fmt.Sprintf("JUDGE %d %d %d", c.Shard, c.End.Epoch, c.End.LSN)
 			queries = append(queries, bus.PeerQuery{Command: command, Response: &verdicts[i]})
 		case c.Shard < wiring.Layout.Shards: // the directory may once have been another cluster's
-			info, _ := bus.InspectReplica(&wiring.Replicas, c.Shard) // an absent replica leads nothing
-			verdicts[i] = replica.Judge(&info.State, c.End, info.Now)
+			verdicts[i] = bus.JudgeCopy(&wiring.Replicas, c.Shard, c.End)
 		}
 	}
 	if len(queries) > 0 {
@@ -108,7 +107,8 @@ func ask(wiring *bus.Wiring, node int, slot shard.Slot, copies []store.AsideCopy
 
 	result := nodeAnswers{node: node, answers: map[string]replica.LeaderAnswer{}}
 	for i, c := range copies {
-		result.answers[c.Path] = replica.LeaderAnswer{Verdict: verdicts[i], From: node, Until: until}
+		result.answers[c.Path] = replica.LeaderAnswer{Verdict: verdicts[i], From: node, Asked: asked,
+			Until: asked + replica.AnswerLife}
 	}
 	results <- result
 }

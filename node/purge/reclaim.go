@@ -47,8 +47,8 @@ type reclaimState struct {
 func RunReclaim(node *bus.Node, handles *bus.Replicas, ages bus.Latest[shard.Ages],
 	eventLogs *atomic.Pointer[[]bus.EventLog]) {
 	replicas := make([]reclaimState, node.Layout.Shards)
-	started := host.Clock()
-	pausedUntil := started // until then, no replica ends its load period; see pauseAfter
+	started := bus.ClusterClock(node)
+	pausedUntil := host.Clock() // until then, no replica ends its load period; see pauseAfter
 
 	for {
 		// A ticker is unsuitable here. After a long compaction it would fire twice in quick succession, and the second
@@ -87,7 +87,7 @@ func RunReclaim(node *bus.Node, handles *bus.Replicas, ages bus.Latest[shard.Age
 
 			// Enforce the event log's size limit. After a snapshot, that must wait until a compaction has removed the
 			// replaced events, which would count towards the limit.
-			settled, err := settleRefill(r, info, started)
+			settled, err := settleRefill(r, info, started, bus.ClusterClock(node))
 			if err == nil && settled && !r.refilled {
 				err = capEvents(&r.events, info, share)
 			}
@@ -195,14 +195,13 @@ func hasEventLog(r *replica.State) bool { return !shard.IsWitness(r.View, r.Self
 // settleRefill cleans up after a replica was rebuilt from a snapshot. A snapshot includes recent writes, kept to
 // recognize retries (the request-id window), and settleRefill erases them once they have expired. Until then it returns
 // false to delay compaction, so that a single compaction drops both those writes and the data that the snapshot
-// replaced. It fails with store.ErrStore.
-func settleRefill(r *reclaimState, info bus.ReplicaInfo, started int64) (settled bool, err error) {
+// replaced. The times are readings of the cluster's clock. It fails with store.ErrStore.
+func settleRefill(r *reclaimState, info bus.ReplicaInfo, started, now int64) (settled bool, err error) {
 	stamp, err := store.SnapshotTime(info.DB, info.State.Shard)
 	if err != nil || stamp == 0 || stamp == r.stamp {
 		return true, err
 	}
 
-	now := host.Clock()
 	if bus.InRequestWindow(stamp, now) {
 		return false, nil
 	}

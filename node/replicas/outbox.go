@@ -1,6 +1,7 @@
 package replicas
 
 import (
+	"math/bits"
 	"slices"
 
 	"tandem/node/bus"
@@ -18,6 +19,9 @@ const (
 // outbox collects the output of one batch of events, grouped by receiver.
 type outbox struct {
 	waited bool // a response is so late that bulk work should yield
+
+	grantors uint64 // a bit for each peer that must be pinged after the time readAt
+	readAt   int64
 
 	parts     []store.Part
 	fetches   []bus.Fetch
@@ -67,6 +71,12 @@ func flushOutbox(wiring *Wiring, box *outbox) {
 	if box.waited {
 		box.waited = false
 		bus.Offer(wiring.Waited, struct{}{})
+	}
+
+	// If the lease loop's queue is full, the next regular ping serves instead.
+	for ; box.grantors != 0; box.grantors &= box.grantors - 1 {
+		waits := lease.Event{Kind: lease.ResponseWaits, At: box.readAt}
+		bus.Offer(wiring.Leases, bus.LeaseEvent{Peer: bits.TrailingZeros64(box.grantors), Event: waits})
 	}
 
 	if len(box.parts) > 0 {

@@ -22,7 +22,8 @@ const (
 func SendSuffix(node *bus.Node, loops *bus.Replicas, wiring *Wiring, s int, fx replica.Effect) {
 	sealed := fx.Suffix
 	m := &wire.Message{Kind: wire.Suffix, Shard: uint64(s), Epoch: fx.Epoch, Named: sealed.Named, Marker: sealed.Marker,
-		Base: sealed.Base, LSN: sealed.End, Expiry: fx.Ages, History: bus.WireHistory(sealed.History)}
+		Base: sealed.Base, LSN: sealed.End, Expiry: fx.Ages, History: bus.WireHistory(sealed.History),
+		Clock: bus.ClusterClock(node)}
 
 	// The backup has the log up to fx.LSN. Unless the suffix continues from there, the frame only describes it.
 	if sealed.Base <= fx.LSN && fx.LSN < sealed.End {
@@ -88,7 +89,7 @@ func ShareSuffix(node *bus.Node, loops *bus.Replicas, wiring *Wiring, s int, fx 
 	}
 
 	m := &wire.Message{Kind: wire.Suffix, Shard: uint64(s), Epoch: fx.Epoch, Named: stored.Named, Marker: stored.Marker,
-		Base: stored.Base, LSN: stored.End, History: bus.WireHistory(stored.History)}
+		Base: stored.Base, LSN: stored.End, History: bus.WireHistory(stored.History), Clock: bus.ClusterClock(node)}
 	m.Entries = slices.Clone(entries)
 	bus.Deliver(fx.Caller.(*bus.Conn), bus.Responses{Message: m})
 }

@@ -30,7 +30,8 @@ func run(wiring *Wiring, job unique.Job, deadline int64) unique.Next {
 
 		events := make([]*replica.Event, len(next.Requests))
 		for i, r := range next.Requests {
-			events[i] = &replica.Event{Kind: replica.WriteAsked, Shard: r.Shard, Change: r.Change, Deadline: deadline}
+			events[i] = &replica.Event{Kind: replica.WriteAsked, Shard: r.Shard, Change: r.Change,
+				Deadline: deadline + *wiring.Ahead.Load()}
 		}
 
 		began := host.Clock()

@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
@@ -74,9 +75,14 @@ func serveFrames(c client, hello *wire.Message) {
 
 		rejection := validateFrame(&wiring.Node, &wiring.Replicas, conn, m)
 		if rejection == nil && (m.Kind == wire.Get || m.Kind == wire.Write) {
+			clock := r.receivedAt + *wiring.Ahead.Load() - conn.ClockBase
 			firstErr := cmp.Or(checkUserID(m), checkWrite(conn, m), checkAttributes(m), checkUnique(m),
-				checkShard(wiring.Layout, conn, m), checkDirect(conn, m, r.receivedAt))
+				checkShard(wiring.Layout, conn, m), checkDirect(conn, m, clock))
 			rejection = badRequest(m, firstErr)
+		}
+
+		if isFromNode(conn) {
+			bus.HearClock(wiring.Cluster.Ahead, m.Clock)
 		}
 
 		var event *replica.Event
@@ -208,7 +214,13 @@ func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greetin
 	process := make(chan bus.PeerProcess, 1)
 	process <- bus.PeerProcess{Member: member, Start: views.Start(hello.Start), Participates: true}
 
+	var clockBase int64
+	if codec.Version() < capability.ClusterClock {
+		clockBase = *node.Ahead.Load()
+	}
+
 	return &bus.Conn{
+		ClockBase:   clockBase,
 		Raw:         raw,
 		Codec:       codec,
 		Peer:        other,

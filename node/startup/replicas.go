@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/node/wal"
@@ -33,10 +32,9 @@ type Replica struct {
 func LoadReplicas(wiring *bus.Wiring, shards []int, log wal.Log) ([]Replica, wal.Log, error) {
 	db := wiring.DB
 	replicas := make([]Replica, wiring.Layout.Shards)
-	now := host.Clock()
 
 	for _, s := range shards {
-		r, hasData, err := readReplica(wiring, s, now)
+		r, hasData, err := readReplica(wiring, s)
 		if err != nil {
 			return nil, log, err
 		}
@@ -92,14 +90,14 @@ func wipeAroundSuffix(db store.DB, log wal.Log, s int) (_ wal.Log, err error) {
 // readReplica reads the metadata of shard s. For a corrupt replica it returns no error, and hasData is false so that
 // the caller does not wipe it. That replica may be the only copy, so it is dropped only later, once the shard's view
 // shows that the other replica can rebuild it.
-func readReplica(wiring *bus.Wiring, s int, now int64) (r Replica, hasData bool, err error) {
+func readReplica(wiring *bus.Wiring, s int) (r Replica, hasData bool, err error) {
 	if mark, marked := wiring.Marks[s]; marked { // scanning a corrupt shard is unsafe; see store.UnreadableShards
 		wiring.Log.Error("the data of a shard is damaged", "shard", s, "error", mark.Reason)
 		return Replica{Corruption: mark.Reason}, false, nil
 	}
 
 	scan := store.OpenScan(wiring.DB, s)
-	meta, err := readMeta(scan, s, now)
+	meta, err := readMeta(&wiring.Node, scan, s)
 	r = meta.replica
 	hasData = meta.hasData
 	if err == nil {
@@ -134,7 +132,7 @@ type metadata struct {
 }
 
 // readMeta reads the keys of shard s up to and including the first one that is not metadata.
-func readMeta(scan store.Scan, s int, now int64) (m metadata, err error) {
+func readMeta(node *bus.Node, scan store.Scan, s int) (m metadata, err error) {
 	r := &m.replica
 
 	w := store.NewWalk(scan, []byte(store.FirstKey), []byte(store.EndOfKeys))
@@ -158,7 +156,7 @@ func readMeta(scan store.Scan, s int, now int64) (m metadata, err error) {
 			entries, stamp, err := store.ReadWindow(w.Value)
 			if err != nil {
 				m.malformed = append(m.malformed, err)
-			} else if bus.InRequestWindow(stamp, now) {
+			} else if mayBeRetried(node, stamp) {
 				r.Window = append(r.Window, entries...)
 			}
 

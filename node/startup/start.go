@@ -4,25 +4,43 @@ import (
 	"encoding/binary"
 	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
+	"tandem/shard"
 	"tandem/shard/lease"
 )
 
-// recordStart waits for the previous process's leases to expire. It then increments and saves the store's start number,
-// which identifies this run of the process.
-func recordStart(wiring *bus.Wiring) error {
-	err := awaitPreviousGrace(&wiring.Node, wiring.DB)
-	if err != nil {
-		return err
-	}
-
+// recordStart increments and saves the store's start number, which identifies this run of the process.
+func recordStart(wiring *bus.Wiring) (err error) {
 	wiring.Start, wiring.FormerStarts, err = store.RecordStart(wiring.DB, wiring.Handshake.Nonce)
+
 	return err
 }
 
-// awaitPreviousGrace waits for the leases that the previous process granted to expire, if it ran with a longer --grace.
-// It then saves the current --grace.
+// resumeClock continues the cluster's clock from the reading that the previous process has saved (rule R118).
+func resumeClock(wiring *bus.Wiring) {
+	saved, err := store.ReadClock(wiring.Config.Data)
+	if err != nil {
+		wiring.Log.Warn("cannot read the saved reading of the cluster's clock; relying on the other nodes", "error", err)
+	}
+
+	uptime := host.Clock()
+	bus.HearClock(wiring.Cluster.Ahead, shard.ResumeClock(saved, uptime, time.Now().UnixNano()))
+}
+
+// mayBeRetried reports whether a write that was stored with some stamp must still be in the request-id window. Before
+// data format 11, stamps were on the boot-time clock.
+func mayBeRetried(node *bus.Node, stamp int64) bool {
+	if stamp < shard.ClockOrigin-shard.RememberFor {
+		return bus.InRequestWindow(stamp, host.Clock())
+	}
+
+	return stamp > bus.ClusterClock(node)-shard.RememberFor
+}
+
+// awaitPreviousGrace waits for the promises of the previous process to end, if it ran with a longer --grace. It then
+// saves the current --grace.
 func awaitPreviousGrace(node *bus.Node, db store.DB) error {
 	value, err := store.GetLocal(db, store.GraceKey)
 	if err != nil {
@@ -35,7 +53,7 @@ func awaitPreviousGrace(node *bus.Node, db store.DB) error {
 	}
 
 	grace := int64(node.Config.Grace)
-	if wait := time.Duration(lease.WaitOut(previous, grace)); wait > 0 {
+	if wait := time.Duration(lease.WaitOut(node.State.Load().Version, previous, grace)); wait > 0 {
 		node.Log.Warn("waiting for leases granted under a longer --grace to expire", "wait", wait,
 			"grace", node.Config.Grace)
 		time.Sleep(wait)

@@ -142,6 +142,7 @@ func recoverWAL(o *opening) (Recovered, error) {
 	if signalled(o) {
 		return Recovered{}, ErrStopped
 	}
+	resumeClock(o.wiring) // it decides which of the WAL's request ids have expired
 	found, err := readWAL(o.wiring, o.shards)
 	if err != nil {
 		return Recovered{}, err

@@ -11,15 +11,17 @@ import (
 
 // walSummary is what the loops need to know about the WAL's entries.
 type walSummary struct {
-	now         int64               // when the WAL was read, in ns on the node's clock
+	node        *bus.Node
 	recent      [][]shard.Entry     // by shard: entries in the request-id window, oldest first
 	firstRecent uint64              // sequence number of the first batch with such an entry, or math.MaxUint64
 	points      [][]disk.IndexPoint // by shard: where its entries are in the WAL
 	unreadable  []error             // one for each batch that could not be decoded
 }
 
-func newWALSummary(shards int, now int64) walSummary {
-	return walSummary{now: now, recent: make([][]shard.Entry, shards), firstRecent: math.MaxUint64,
+func newWALSummary(node *bus.Node) walSummary {
+	shards := node.Layout.Shards
+
+	return walSummary{node: node, recent: make([][]shard.Entry, shards), firstRecent: math.MaxUint64,
 		points: make([][]disk.IndexPoint, shards)}
 }
 
@@ -35,7 +37,7 @@ func summarizeBatch(summary walSummary, batch []byte) walSummary {
 			continue
 		}
 
-		if bus.InRequestWindow(p.Stamp, summary.now) {
+		if mayBeRetried(summary.node, p.Stamp) {
 			summary.recent[p.Shard] = append(summary.recent[p.Shard], p.Entries...)
 			summary.firstRecent = min(summary.firstRecent, p.Sequence)
 		}

@@ -11,7 +11,7 @@ import (
 type Logged struct {
 	Shard    int
 	Sequence uint64 // sequence number of the batch
-	Stamp    int64  // when the part was serialized, in ns on the boot-time clock
+	Stamp    int64  // when the part was serialized, on the cluster's clock; before format 11, on the boot-time clock
 	Entries  []shard.Entry
 	Err      error // why the WAL could not be read further
 }

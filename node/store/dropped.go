@@ -97,6 +97,7 @@ type AsideCopy struct {
 	Left   time.Duration // until its time ends
 	Needed bool          // it would stay beyond that time
 	Yields bool          // it would go if the disk were short of room
+	DueAt  int64         // since when there has been a reason to erase it, on the clock of the answers; 0 if there is none
 }
 
 // AsideCopies returns the dropped copies in a data directory, in the order in which they yield: leftovers first, and

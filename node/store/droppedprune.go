@@ -22,6 +22,7 @@ import (
 type AsidePruning struct {
 	Dir     string                          // the data directory
 	Answers map[string]replica.LeaderAnswer // by path
+	Known   []AsideCopy                     // what the previous pruning has kept
 	Clock   func() int64                    // the clock on which they expire
 
 	// The reasons to erase a copy.
@@ -55,8 +56,8 @@ func PruneAsideCopies(p AsidePruning) PrunedCopies {
 
 		// The clock is read for each copy, because an answer can expire while another copy is being removed.
 		answer, now := p.Answers[c.Path], p.Clock()
-		stake := replica.DroppedStake(c.Kind, answer, now)
-		expired, cramped := stake, stake
+		current := replica.DroppedStake(c.Kind, answer, 0, now)
+		expired, cramped := current, current
 		expired.Expired = true
 		cramped.NoRoom = true
 		c.Needed = shard.FateOf(expired) != shard.Erase
@@ -68,6 +69,12 @@ func PruneAsideCopies(p AsidePruning) PrunedCopies {
 		}
 		noteDispensable(c.Path, dispensableFor)
 
+		// A reason to erase the copy counts once a later question has been answered.
+		if i := slices.IndexFunc(p.Known, func(k AsideCopy) bool { return k.Path == c.Path }); i >= 0 {
+			c.DueAt = p.Known[i].DueAt
+		}
+		c.DueAt = shard.Since(c.DueAt, c.Left == 0 || p.Shortfall > 0, now)
+		stake := replica.DroppedStake(c.Kind, answer, c.DueAt, now)
 		stake.Expired = c.Left == 0
 		stake.NoRoom = p.Shortfall > 0
 		switch {

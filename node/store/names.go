@@ -46,7 +46,8 @@ var (
 	leftoverFile = regexp.MustCompile(`^left-of-\d+\.json(\.new|\.[\dT.]+Z)?$`)
 
 	// noteNames are the files that a node keeps beside RocksDB's.
-	noteNames = [...]string{UnusableName, leftOutName, MarksName, ScrubsName, AgesName, wal.SyncNoteName, probeName}
+	noteNames = [...]string{UnusableName, leftOutName, MarksName, ScrubsName, AgesName, clockName,
+		wal.SyncNoteName, probeName}
 )
 
 // ContainsStore reports whether a directory with these entries contains a store, or the remains of one.

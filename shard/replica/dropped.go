@@ -8,7 +8,7 @@ import "tandem/shard"
 //  1. It names the position at which the copy ends to the shard's leader.
 //  2. A leader that serves says from how many replicas, and whether the copy has lost writes (Judge).
 //  3. Whatever would erase the copy, be it time, a purge or a short disk, passes that answer to shard.FateOf
-//     (DroppedStake).
+//     (DroppedStake). It must be the answer to a later question, because this node's clock may have stood still.
 
 // AnswerLife is how long after its question an answer about a dropped copy is current, as is answerLife by default.
 const AnswerLife = StallFor / 10
@@ -23,12 +23,14 @@ type Verdict struct {
 type LeaderAnswer struct {
 	Verdict
 	From  int   // the node that gave it
-	Until int64 // when it ceases to be current, on the receiver's clock
+	Asked int64 // when the question was asked, on the receiver's clock
+	Until int64 // when it ceases to be current, likewise
 }
 
-// Judge returns a replica's verdict on a dropped copy of its shard, which has the given Effect.AsideEnd.
-func Judge(r *State, end shard.Position, now int64) Verdict {
-	if !leadsAndServes(r, now) {
+// Judge returns a replica's verdict on a dropped copy of its shard, which has the given Effect.AsideEnd. asked is
+// when the question arrived, and the caller has since waited for the response to a ConfirmationAsked.
+func Judge(r *State, end shard.Position, asked, now int64) Verdict {
+	if !leadsAndServes(r, asked, now) {
 		return Verdict{}
 	}
 
@@ -41,11 +43,12 @@ func Judge(r *State, end shard.Position, now int64) Verdict {
 	}
 }
 
-// DroppedStake describes a dropped copy, given the latest answer about it. The caller adds why it would erase the copy.
-// An answer that is not current justifies no erasure, but the writes that it has found lost remain so.
-func DroppedStake(kind AsideKind, answer LeaderAnswer, now int64) shard.Stake {
+// DroppedStake describes a dropped copy, given the latest answer about it. The caller adds why it would erase the copy,
+// and dueAt is when it found that reason. An answer that is older than that, or not current, justifies no erasure. But
+// the writes that it has found lost remain so.
+func DroppedStake(kind AsideKind, answer LeaderAnswer, dueAt, now int64) shard.Stake {
 	stake := shard.Stake{Dropped: true, Proof: kind == Proof || answer.LostWrites}
-	if now < answer.Until {
+	if answer.Asked > dueAt && now < answer.Until {
 		stake.Better = answer.Better
 	}
 

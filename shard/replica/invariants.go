@@ -41,7 +41,7 @@ func checkView(before, after *State) error {
 		return fmt.Errorf("R31: node %d fills a learner in view %+v, but only a leader may", after.Self, v)
 	case changed && v.Epoch <= before.View.Epoch && !becameLearner:
 		return fmt.Errorf("the view changed from %+v to %+v, but a new view must have a higher epoch", before.View, v)
-	case changed && after.LeaseUntil != 0:
+	case changed && (after.LeaseUntil != 0 || after.Confirmed != 0):
 		return fmt.Errorf("R3: the replica kept its lease when it entered epoch %d, but a lease is valid for one epoch only", v.Epoch)
 	case !changed && before.Repair.AckRequired && !after.Repair.AckRequired:
 		return fmt.Errorf("R7: the leader stopped requiring its backup's acks within epoch %d, but only a new view may end that", v.Epoch)

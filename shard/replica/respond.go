@@ -7,11 +7,21 @@ import (
 	"tandem/shard/lag"
 )
 
-// holdBack makes the response to a request wait until the log is committed up to an LSN, and until the replica has had
-// a lease that ends after the request was handled (rules R1, R107).
+// holdBack makes the response to a request wait until the log is committed up to an LSN, and until the grantor has
+// confirmed that this replica still had its role after the request was handled (rules R1, R4). A survey makes the
+// confirmation needless (rule R119).
 func holdBack(r *State, e *Event, lsn uint64, reply shard.Reply) {
 	w := Waiting{LSN: lsn, ReadAt: e.Now, Until: e.Now + WaitFor + lag.Allow(r.Lag, 1, 2), Caller: e.Caller, Reply: reply}
+	w.Surveyed = isSurveyed(r, &e.Survey)
+	if !w.Surveyed && !isAlone(r) {
+		w.Reply.Touched = max(reply.Touched, bothReplicas)
+	}
 	r.Waiting = append(r.Waiting, w)
+}
+
+// isSurveyed reports whether a replica's view is at least as late as those that a query's survey finds current.
+func isSurveyed(r *State, s *Survey) bool {
+	return s.Revision != 0 && s.Known >= s.Revision && s.Epoch == r.View.Epoch
 }
 
 // committedLSN returns the LSN up to which a replica knows the log to be committed. A backup's own log may be ahead of
@@ -25,7 +35,7 @@ func committedLSN(r *State) uint64 {
 }
 
 // respond answers the pending writes that are now applied, in LSN order. It also sends the held-back responses that
-// waited for those writes, or for a lease.
+// waited for those writes, or for a confirmation.
 func respond(r *State, now int64, out []Effect) []Effect {
 	refuses := NotAccepting(r, now) != "" // the event may have changed that
 	r.NotServingSince = shard.Since(r.NotServingSince, refuses, now)
@@ -39,34 +49,54 @@ func respond(r *State, now int64, out []Effect) []Effect {
 	}
 	r.Leading.Pending = slices.Delete(r.Leading.Pending, 0, n)
 
-	// A held-back response needs a lease for the time of its read, but none for the present.
+	// A held-back response needs a confirmation, but no lease for the present.
 	fit := !refuses
 	if refuses && len(r.Waiting) > 0 {
-		fit = whyUnfit(r) == "" && whyUnconfirmed(r, now, beforeAnyLease) == ""
+		fit = whyUnfit(r) == "" && whyUnready(r, now, beforeAnyLease) == ""
 	}
 
 	committed := committedLSN(r)
 	waiting := r.Waiting[:0]
+	awaitsGrantor := false
 	for _, w := range r.Waiting {
+		unconfirmed := !w.Surveyed && isUnconfirmed(r, w.ReadAt)
+		if unconfirmed && w.ReadAt > r.UrgedFor {
+			r.UrgedFor = w.ReadAt
+			out = append(out, Effect{Kind: UrgePing, To: grantorOf(r), At: w.ReadAt})
+		}
+
+		isReady := w.LSN <= committed && fit && !unconfirmed
 		switch {
-		case w.LSN <= committed && fit && !lacksLease(r, w.ReadAt):
+		case isReady && w.Question != 0:
+			out = append(out, servingAnswer(r, &w))
+		case isReady:
 			out = append(out, Effect{Kind: Answer, Caller: w.Caller, Reply: w.Reply})
 		case w.Until > now:
 			waiting = append(waiting, w)
+			awaitsGrantor = awaitsGrantor || unconfirmed
 		default:
-			// The caller may have given up, but its connection expects one response for each request.
-			timeout := shard.Reply{Refusal: shard.Unavailable, Reason: "timed out waiting for the shard to confirm that the result is committed"}
-			out = append(out, Effect{Kind: Answer, Caller: w.Caller, Reply: timeout})
+			out = refuseWaiting(&w, shard.Reply{Refusal: shard.Unavailable, Reason: timedOutWaiting}, out)
 		}
 	}
 	clear(r.Waiting[len(waiting):])
 	r.Waiting = waiting
 
-	// If no lease comes, there may be no other event that ends the wait.
-	awaitsLease := len(waiting) > 0 && r.Lag.Message > 0 && lacksLease(r, now)
-	if awaitsLease {
+	// If no confirmation comes, there may be no other event that ends the wait.
+	if awaitsGrantor {
 		out = setAlarm(r, out)
 	}
 
 	return out
+}
+
+const timedOutWaiting = "timed out waiting for the shard to confirm that the result is committed"
+
+// refuseWaiting gives up a held-back response. Its caller may have given up too, but a connection expects one response
+// for each request. A question needs none, because its node repeats it.
+func refuseWaiting(w *Waiting, refusal shard.Reply, out []Effect) []Effect {
+	if w.Question != 0 {
+		return out
+	}
+
+	return append(out, Effect{Kind: Answer, Caller: w.Caller, Reply: refusal})
 }

@@ -16,12 +16,12 @@ type Keeping struct {
 
 	Submitted, Stored uint64 // how many PersistSuffix effects were issued, and how many are synced
 
-	// Sealed means that the witness accepts no more writes in this epoch, and that all its promises to the leader have
-	// ended. Only then may it give the suffix to the backup (rule R46).
+	// Sealed means that the witness accepts no more writes in this epoch, and grants the leader no more leases.
+	// Only then may it give the suffix to the backup (rule R46).
 	Sealed bool
 
 	// Closed means that the witness has restarted in this epoch. Its previous process may have sealed the suffix, so it
-	// accepts no more writes. It is not Sealed yet, because a promise of that process may still be in force.
+	// accepts no more writes. It is not Sealed yet, because the leader has not timed out.
 	Closed bool
 
 	// EndedAt is when this node learned that it is no longer the witness, or 0. The unused suffix stays on disk until

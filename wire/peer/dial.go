@@ -36,7 +36,8 @@ type Conn struct {
 
 	Auth    shard.Auth // as the node knew it
 	Options Options    // with which it was dialed
-	Offset  int64      // lower bound, in ns, on how far the node's boot-time clock is ahead of this machine's
+	Offset  int64      // lower bound, in ns, on how far wire.Message.Clock is ahead of this machine's boot-time clock
+	Uptime  int64      // likewise for the node's boot-time clock
 	Err     error
 }
 
@@ -177,7 +178,8 @@ func handshake(raw net.Conn, timeout time.Duration, mine shard.Greeting, nodeNam
 	}
 
 	// The node read its clock before this process does, so the true offset is at least this.
-	offset := response.Clock - host.Clock()
+	now := host.Clock()
+	offset, uptime := response.Clock-now, cmp.Or(response.Uptime, response.Clock)-now
 	theirs := Hear(&response)
 	if mismatch, text := shard.Fits(mine, theirs, nodeName); mismatch != "" {
 		rejection := MisfitError{In: mismatch, Text: text}
@@ -190,5 +192,5 @@ func handshake(raw net.Conn, timeout time.Duration, mine shard.Greeting, nodeNam
 	codec, _ = codec.Agree(response.Greeting) // Fits has checked the versions
 	_ = raw.SetDeadline(time.Time{})
 	return Conn{Raw: raw, In: in, Codec: codec, Mine: mine, Theirs: theirs, Known: response.Known, Offset: offset,
-		Reached: response.Reached, Resumed: response.Resumed, Auth: response.Auth}, nil
+		Uptime: uptime, Reached: response.Reached, Resumed: response.Resumed, Auth: response.Auth}, nil
 }
