@@ -21,7 +21,7 @@ const (
 	// maxLookups is the most that a plan may have. A query that needs more is served by a search.
 	maxLookups = 100
 
-	// maxLookupNodes keeps the nodes of a query constant as a cluster grows. A lookup contacts two.
+	// maxLookupNodes keeps the nodes of a query constant as a cluster grows. A lookup asks two leaders.
 	maxLookupNodes = 2 * fewLookups
 )
 
