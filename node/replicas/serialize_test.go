@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/startup"
@@ -14,11 +13,12 @@ import (
 	"tandem/shard/replica"
 )
 
-// partsOf carries out an effect that writes to the disk, in nodetest.Layout, and returns its WAL parts.
+// partsOf carries out an effect that writes to the disk, in nodetest.Layout, and returns its WAL parts. now
+// is on the cluster's clock.
 func partsOf(serialize effectHandler, r *Replica, fx *replica.Effect, now int64) []store.Part {
 	wiring := nodetest.Unopened(0)
 	l := &loop{node: &wiring.Node, wiring: Wire(wiring)}
-	serialize(l, r, fx, &replica.Event{Now: now})
+	serialize(l, r, fx, &replica.Event{Now: 1, Ahead: now - 1})
 
 	return l.box.parts
 }
@@ -31,7 +31,7 @@ func TestSnapshotsAreStored(t *testing.T) {
 	window := []shard.Entry{{Request: shard.RequestID{1}, Result: shard.Updated, ID: "b", Name: "Bob", Epoch: 4, LSN: 9}}
 	earlier := []shard.Entry{{Request: shard.RequestID{2}, Result: shard.Created, ID: "a", Name: "Ada", Epoch: 3, LSN: 7}}
 	expired := []shard.Entry{{Request: shard.RequestID{3}, Result: shard.Created, ID: "a", Name: "Ada", Epoch: 3, LSN: 6}}
-	now := host.Clock()
+	now := bus.ClusterClock(&wiring.Node)
 	old := []shard.Entry{{ID: "old", Result: shard.Created, Epoch: 1, LSN: 1}}
 	history := []shard.Position{{Epoch: 3, LSN: 1}, {Epoch: 4, LSN: 8}}
 	complete, interrupted := held[0], held[1]

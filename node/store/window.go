@@ -68,7 +68,7 @@ func ReadWindow(value []byte) (entries []shard.Entry, stamp int64, err error) {
 	return entries, int64(binary.BigEndian.Uint64(value)), nil
 }
 
-// SnapshotTime returns when shard s last finished receiving a snapshot, in ns on the node's clock. It returns 0 if the
+// SnapshotTime returns when shard s last finished receiving a snapshot, on the cluster's clock. It returns 0 if the
 // shard never received a snapshot, or is receiving one now.
 func SnapshotTime(db DB, s int) (int64, error) {
 	value, err := getValue(db, db.families[s].Load(), db.read, []byte(MetaWindow))
