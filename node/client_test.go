@@ -101,8 +101,8 @@ func TestWritesOfDirectClientsAreValidated(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	greetAs(t, conn, node, shard.RoleClient, "shop")
 	c := newClient(t, conn)
+	c.ahead = greetAs(t, conn, node, shard.RoleClient, "shop").Clock - host.Clock()
 
 	type message = wire.Message
 	for want, spoil := range map[string]func(*message){

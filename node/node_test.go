@@ -25,10 +25,11 @@ type client struct {
 	raw   net.Conn
 	in    *bufio.Reader
 	codec wire.Codec
+	ahead int64 // the connection's clock minus host.Clock, on which the tests give their deadlines
 }
 
 func newClient(t testing.TB, raw net.Conn) client {
-	return client{t, raw, bufio.NewReader(raw), wire.NewCodec().WithBuffers()}
+	return client{t: t, raw: raw, in: bufio.NewReader(raw), codec: wire.NewCodec().WithBuffers()}
 }
 
 func connect(t testing.TB, wiring *bus.Wiring) client { return connectAs(t, wiring, wire.Most) }
@@ -44,10 +45,11 @@ func connectAs(t testing.TB, wiring *bus.Wiring, version uint64) client {
 	g := bus.Handshake(&wiring.Node)
 	g.Role, g.Name, g.Most = "gateway", "test", version
 	c.codec = c.codec.As(version)
-	if m := c.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)}); m.Kind != wire.Welcome ||
-		m.Greeting.Name != wiring.Config.Name || m.Clock == 0 {
+	m := c.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)})
+	if m.Kind != wire.Welcome || m.Greeting.Name != wiring.Config.Name || m.Clock == 0 {
 		t.Fatalf("got %+v, want a welcome", m)
 	}
+	c.ahead = m.Clock - host.Clock()
 	return c
 }
 
@@ -56,7 +58,9 @@ func connectAs(t testing.TB, wiring *bus.Wiring, version uint64) client {
 func (c client) ask(m *wire.Message) *wire.Message {
 	c.t.Helper()
 	_ = c.raw.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := c.raw.Write(c.codec.AppendFrame(nil, m)); err != nil {
+	sent := *m
+	sent.Deadline += c.ahead
+	if _, err := c.raw.Write(c.codec.AppendFrame(nil, &sent)); err != nil {
 		c.t.Fatal(err)
 	}
 	return c.hear()
@@ -121,8 +125,8 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 	if first.Result != shard.Updated || first.Record.Email != "e" || again.Record != first.Record {
 		t.Errorf("repeated update: got %+v and then %+v, want the same Updated response", first, again)
 	}
-	if a := lead.ask(write("user-7", shard.Create, 201)); a.Result != shard.Exists || a.Touched != 1 {
-		t.Errorf("create of an existing user: got %+v, want Exists from 1 node", a)
+	if a := lead.ask(write("user-7", shard.Create, 201)); a.Result != shard.Exists || a.Touched != 2 {
+		t.Errorf("create of an existing user: got %+v, want Exists from 2 nodes", a)
 	}
 	stale := write("user-7", shard.Delete, 202)
 	stale.Match = shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{Epoch: 1, LSN: 1 << 40}}}

@@ -4,6 +4,8 @@ import (
 	"encoding/hex"
 	"strings"
 	"testing"
+
+	"tandem/internal/capability"
 )
 
 // atGreeting returns the handshake of a process of the cluster with the nodes a, b and c.
@@ -84,6 +86,19 @@ func TestHandshakeMismatches(t *testing.T) {
 			if !strings.Contains(text+backText, want) {
 				t.Errorf("%s: neither %q nor %q names %s", c.what, text, backText, want)
 			}
+		}
+	}
+}
+
+// Rule R25.
+func TestLeaseTimesAreComparedOnlyBesideTheLastRelease(t *testing.T) {
+	for most, want := range map[uint64]Misfit{capability.ConfirmedReads - 1: OtherLease, capability.ConfirmedReads: ""} {
+		mine, theirs := atGreeting(RoleNode, "a"), atGreeting(RoleNode, "b")
+		mine.Most, theirs.Most, theirs.Lease = capability.ConfirmedReads, most, 2*mine.Grace
+
+		in, _ := Fits(mine, theirs, "")
+		if back, _ := Fits(theirs, mine, ""); in != want || back != want {
+			t.Errorf("beside version %d: got the mismatches %q and %q, want %q", most, in, back, want)
 		}
 	}
 }

@@ -1,12 +1,15 @@
 package shard
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestStampAge(t *testing.T) {
 	const s = int64(1e9)
 
 	// The issuer is process 1. When its clock shows 100 s, that of the node, process 2, shows 500 s.
-	stamp := NewStamp([]ClockSample{{1, 100 * s, 0, 0}, {2, 100 * s, 400 * s, 401 * s}}, 100*s)
+	stamp := NewStamp([]ClockSample{{1, 100 * s, 0, 0}, {2, 100 * s, 400 * s, 401 * s}}, 100*s, ClockOrigin)
 
 	for name, c := range map[string]struct {
 		sample    ClockSample
@@ -34,7 +37,7 @@ func TestStampAge(t *testing.T) {
 
 func TestAStoppedClockDoesNotKeepAStampYoung(t *testing.T) {
 	const s = int64(1e9)
-	stamp := NewStamp([]ClockSample{{1, 0, 0, 0}, {2, 0, 0, 0}, {3, 0, 0, 0}}, 0)
+	stamp := NewStamp([]ClockSample{{1, 0, 0, 0}, {2, 0, 0, 0}, {3, 0, 0, 0}}, 0, 0)
 
 	for name, c := range map[string]struct{ now, second, third, want int64 }{
 		"a node's":                   {16 * s, -15 * s, 0, StampLife},
@@ -53,9 +56,26 @@ func TestANodeThatOneGatewayCannotReachAgesNoStamp(t *testing.T) {
 	cutOff := []ClockSample{{1, now, 0, 0}, {2, now, 0, 0}, {3, 0, 0, 0}}
 	connected := []ClockSample{{4, now, 0, 0}, {2, now, 0, 0}, {3, now, 0, 0}}
 
-	issued, _ := StampAge(NewStamp(cutOff, now), connected, now)
-	judged, _ := StampAge(NewStamp(connected, now), cutOff, now)
+	issued, _ := StampAge(NewStamp(cutOff, now, 0), connected, now)
+	judged, _ := StampAge(NewStamp(connected, now, 0), cutOff, now)
 	if issued != 0 || judged != 0 {
 		t.Errorf("got the ages %d and %d for fresh stamps, want 0", issued, judged)
+	}
+}
+
+func TestStampExpiry(t *testing.T) {
+	for _, clocks := range []int{1, maxReadings + 1} {
+		samples := slices.Repeat([]ClockSample{{1, 0, 0, 0}}, clocks)
+		for reading, want := range map[int64]int64{0: 0, ClockOrigin + 5: ClockOrigin + 5 + StampLife} {
+			stamp := NewStamp(samples, 0, reading)
+			if _, ok := StampAge(stamp, samples, 0); !ok || StampExpiry(stamp) != want {
+				t.Errorf("%s: got the expiry %d and valid = %t, want %d", stamp, StampExpiry(stamp), ok, want)
+			}
+		}
+	}
+	for _, text := range []string{"", "AAAA", "a b"} {
+		if got := StampExpiry(text); got != 0 {
+			t.Errorf("%q: got the expiry %d, want none", text, got)
+		}
 	}
 }

@@ -59,8 +59,8 @@
 //   - append elements to the greeting. A sender writes the greeting of its highest version, because it does not know
 //     the peer's versions yet. An older receiver skips the elements that it does not know.
 //
-// This build supports versions 11 and 12. Version 12 adds the position of a page, authrevision, authrequired, erasures
-// and the operation erase.
+// This build supports versions 11 and 12. Version 12 adds the position of a page, authrevision, authrequired, erasures,
+// the operation erase, the cluster's clock with uptime and earliest, urged, survey and the code outdated.
 //
 // A greeting with the role client and the range 7 to 7 is that of the manual's client, which works with every release.
 // It stands for the lowest version that the receiver supports.
@@ -81,6 +81,23 @@
 // that it may serve the whole list, so each page is valid on arrival. An error after some pages means that the rest is
 // unavailable and the list must be requested again.
 //
+// # Clocks
+//
+// The nodes share a clock, which never goes back but may stand still or leap. A node moves it forward to the clock in any
+// frame of another node, before it acts on that frame. A client learns it from welcome and pong, and gives each write the
+// readings between which it may start. A later write fails with overdue, and an earlier one with unavailable. No leader
+// executes two attempts of a write if all their periods lie within 10 s.
+//
+// In version 11, only welcome and pong have a clock, and it belongs to the connection. It equals the node's uptime at the
+// handshake, and then advances with the cluster's.
+//
+// # Surveys
+//
+// A replica responds to a read once the shard's other replica, or its witness, has answered a lease ping that was sent
+// after the read. A survey saves that round trip. The client sends counts with its revision of the views to enough nodes
+// to meet every majority; a count may have no shards. A node responds with the code outdated if it may know of later
+// views. If none does, the client may use the responses to all of that query's requests with the same survey.
+//
 // # Frame table
 //
 // Fields follow the kind and request id in this order. "crc" marks the kinds that end in a checksum, and "gw" is a
@@ -89,44 +106,44 @@
 //	kind  name         crc  direction          fields
 //	0     error        -    any                code text
 //	1     hello        -    dialer → node      greeting
-//	2     welcome      -    node → dialer      greeting clock founders known reached resumed authrevision authrequired
+//	2     welcome  -  node → dialer  greeting clock founders known reached resumed authrevision authrequired uptime
 //	3     ping         -    any                -
-//	4     pong         -    any                clock text
+//	4     pong         -    any                clock text uptime
 //	5     get          -    gw → replica       shard id revision
-//	6     write        crc  gw → replica       shard deadline request op fields record match unless revision tokens
+//	6     write  crc  gw → replica  shard deadline request op fields record match unless revision tokens earliest
 //	7     outcome      crc  replica → gw       result touched record times
-//	8     count        -    gw → replica       shards
+//	8     count        -    gw → replica       shards survey
 //	9     counts       -    replica → gw       counts
-//	10    list         -    gw → replica       shard offset after limit
+//	10    list         -    gw → replica       shard offset after limit survey
 //	11    page         crc  replica → gw       shard users more records lastepoch lsn
 //	12    ask          -    leader → backup    shard epoch stream
 //	13    position     -    backup → leader    shard epoch lsn lastepoch
-//	14    append       crc  leader → backup    shard epoch lsn applied entries befores replaced
+//	14    append       crc  leader → backup    shard epoch lsn applied entries befores replaced clock
 //	15    stored       -    backup → leader    shard epoch lsn
 //	16    applied      -    leader → backup    shard epoch lsn
 //	17    streamerror  -    backup → leader    shard epoch code text
 //	18    snapbegin    -    leader → backup    shard epoch lsn bytes
 //	19    snapdata     crc  leader → backup    shard epoch records
-//	20    snapend      crc  leader → backup    shard epoch lsn history entries befores replaced
-//	21    leaseping    -    node → node        start at lease state claims lastentries sync
+//	20    snapend      crc  leader → backup    shard epoch lsn history entries befores replaced clock
+//	21    leaseping    -    node → node        start at lease state claims lastentries sync clock urged
 //	22    leasepong    -    node → node        at state claims
 //	23    raft         crc  node → node        data
 //	24    views        crc  node → gw          views revision constraints indexrevision indexed authrevision authrequired
 //	25    storedpiece  -    backup → leader    shard epoch
-//	26    ages         crc  leader → backup    shard epoch expiry
+//	26    ages         crc  leader → backup    shard epoch expiry clock
 //	27    snapsum      crc  leader → backup    shard epoch users checksum
 //	28    scrub        crc  replica → replica  shard epoch lsn phase users checksum text
 //	29    cluster      crc  node → gw          revision slots ring targets learners
-//	30    witness      crc  leader → witness   shard epoch lsn lastepoch applied more entries befores replaced
+//	30    witness      crc  leader → witness   shard epoch lsn lastepoch applied more entries befores replaced clock
 //	31    fetch        -    backup → witness   shard epoch lsn at
-//	32    suffix       crc  witness → backup   shard epoch named marker base lsn history expiry entries befores replaced
+//	32    suffix  crc  witness → backup  shard epoch named marker base lsn history expiry entries befores replaced clock
 //	33    changes      -    gw → node          cursors
 //	34    events       crc  node → gw          runs text entries
 //	35    snapevents   crc  leader → backup    shard epoch entries
-//	36    countby      -    gw → replica       shards fields email group
-//	37    listby       -    gw → replica       shard offset after limit fields email group
+//	36    countby      -    gw → replica       shards fields email group survey
+//	37    listby       -    gw → replica       shard offset after limit fields email group survey
 //	38    matches      crc  replica → gw       counts records
-//	39    search       -  gw → replica  shard after limit fields email group query selection index shards wasted more
+//	39    search  -  gw → replica  shard after limit fields email group query selection index shards wasted more survey
 //	40    hits         crc  replica → gw       shard more after records users code rank wasted
 //	41    private      crc  node → dialer      revision text
 //	42    copyend      -    witness → leader   shard epoch lsn lastepoch
@@ -141,7 +158,7 @@
 //	hello        opens the handshake
 //	welcome      response to hello
 //	ping         requests a pong
-//	pong         response to ping: the sender's clock, and its failing health checks as text (empty if none)
+//	pong         response to ping: the clocks, and the sender's failing health checks as text (empty if none)
 //	echo         tests whether large packets pass; the node responds with the same frame
 //	get          reads one user or, with a revision, one reservation; a backup forwards it to the leader
 //	write        creates, updates, deletes or, replaces one user; forwarded like get. A backup puts
@@ -235,10 +252,13 @@
 //	code op fields state result phase
 //	                        unsigned integers below 256; see Code, IsUnhealthy, and shard.Op, shard.HasName and
 //	                        shard.Result
-//	clock                   nanoseconds on the sender's boot-time clock
-//	deadline                nanoseconds on the receiver's boot-time clock
+//	clock                   nanoseconds on the cluster's clock when the frame was sent; see Clocks
+//	uptime                  from version 12: likewise on the sender's boot-time clock
+//	earliest deadline       the first and last reading of clock at which a write may start; earliest is from version 12
+//	survey                  from version 12: the revision of the cluster frame plus the epochs of all views, or 0 for none
+//	urged                   from version 12: boolean; the ping is sent ahead of its time, because responses wait for it
 //	start                   the start number of the pinging process, which increases each time its store is started
-//	lease                   nanoseconds for which the pinging node relies on a granted lease
+//	lease                   nanoseconds for which a granted lease lasts; the receiver ignores it
 //	at                      when the ping was sent, in nanoseconds on the pinging node's boot-time clock.
 //	                        For a fetch, see served; one to a witness has 0
 //	id text email           strings
@@ -321,8 +341,8 @@
 //	incarnation        the 16-byte UUID that a cluster gets at bootstrap; empty until the sender knows it
 //	ring               unsigned integer: xxhash64 (seed 0) of the node names in ring order, joined by ","
 //	shards             unsigned integer: the number of shards
-//	lease grace        nanoseconds: how long the sender relies on a lease it receives, and how long it honors a lease
-//	                   it grants; 0 from a gateway
+//	lease grace        nanoseconds: how long the sender's leases last, and how long it waits before it replaces a
+//	                   leader; 0 from a gateway. They are compared only if a node lacks version 12
 //	store              unsigned integer: the member id of the sender's store; 0 from a gateway
 //	start nonce        unsigned integers: the start number of the store, and a random number that identifies the
 //	                   process; 0 from a gateway

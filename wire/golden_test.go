@@ -149,7 +149,7 @@ func TestGoldenBytes(t *testing.T) {
 // A gateway of the last release repeats some terms of a search in fields that this build sends empty.
 func TestSearchOfTheLastReleaseIsDecoded(t *testing.T) {
 	frame, _ := hex.DecodeString("ce000000449e270c02c4016b6404a00795a46c6f766501020392a4726f6c65a561646d696e96a46e616d65c3c2c40161c4016295a567726f7570a137020100a46e616d6592020509c3")
-	got, want := &Message{}, samples()[Search]
+	got, want := &Message{}, sentBy(lastReleased, *samples()[Search])
 	want.Fields, want.Record.Group, want.More = shard.HasGroup, 7, true
 	if err := NewCodec().As(lastReleased).Decode(got, frame[HeadSize:]); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)

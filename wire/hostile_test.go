@@ -17,7 +17,7 @@ import (
 func nest(n int) string { return strings.Repeat("\x91", n) + "\x90" }
 
 // written is the start of a write frame's body, up to but not including its preconditions.
-var written = "\x9d\x06\x01\x00\x00\xc4\x10" + strings.Repeat("\x01", 16) + "\x02\x00" + emptyRecord
+var written = "\x9e\x06\x01\x00\x00\xc4\x10" + strings.Repeat("\x01", 16) + "\x02\x00" + emptyRecord
 
 // emptyRecord is a record of version 5 that has only an id.
 const emptyRecord = "\x99\xa1a\xa0\xa0\x00\x00\x00\x00\x00\xa0"
@@ -94,14 +94,14 @@ func TestHostileBodies(t *testing.T) {
 		"id a number": {"\x95\x05\x01\x06\x07\x00", "byte 4: field id: expected a string, found 0x07"},
 		"code 256": {"\x94\x00\x01\xcd\x01\x00\xa0",
 			"byte 3: field code: expected at most 255, found 256"},
-		"clock NaN": {"\x94\x04\x01\xca\x7f\xc0\x00\x00\xa0",
+		"clock NaN": {"\x95\x04\x01\xca\x7f\xc0\x00\x00\xa0\x00",
 			"byte 3: field clock: expected an integer, found 0xca"},
-		"clock of 64 bits": {"\x94\x04\x01\xcf\xff\xff\xff\xff\xff\xff\xff\xff\xa0",
+		"clock of 64 bits": {"\x95\x04\x01\xcf\xff\xff\xff\xff\xff\xff\xff\xff\xa0\x00",
 			"byte 3: field clock: expected at most 9223372036854775807, found 18446744073709551615"},
-		"after text":      {"\x96\x0a\x01\x00\x00\xa0\x00", "byte 5: field after: expected a byte string, found 0xa0"},
-		"shards nil":      {"\x93\x08\x01\xc0", "byte 3: field shards: expected an array, found 0xc0"},
-		"shards a number": {"\x93\x08\x01\x07", "byte 3: field shards: expected an array, found 0x07"},
-		"shards negative": {"\x93\x08\x01\x92\x01\xe0",
+		"after text":      {"\x97\x0a\x01\x00\x00\xa0\x00\x00", "byte 5: field after: expected a byte string, found 0xa0"},
+		"shards nil":      {"\x94\x08\x01\xc0\x00", "byte 3: field shards: expected an array, found 0xc0"},
+		"shards a number": {"\x94\x08\x01\x07\x00", "byte 3: field shards: expected an array, found 0x07"},
+		"shards negative": {"\x94\x08\x01\x92\x01\xe0\x00",
 			"byte 3: field shards: expected an unsigned integer, found 0xe0"},
 		"odd counts": {"\x93\x09\x01\x91\x01",
 			"byte 3: field counts: expected pairs of shard and users, found 1 elements"},
@@ -129,7 +129,7 @@ func TestHostileBodies(t *testing.T) {
 			"byte 0: expected 3 elements for kind 1, found 4"},
 		"known of one": {"\x98\x02\x01" + greetingBytes(17, greetingEnd)[3:] + "\x05\x90\x91\x01\x00\x00",
 			"field known: expected 2 to 2 elements, found 1"},
-		"lease of 64 bits": {"\x99\x15\x00\x05\x05\xcf\xff\xff\xff\xff\xff\xff\xff\xff\x00\x90\x90\x00",
+		"lease of 64 bits": {"\x9b\x15\x00\x05\x05\xcf\xff\xff\xff\xff\xff\xff\xff\xff\x00\x90\x90\x00\x00\xc2",
 			"byte 5: field lease: expected at most 9223372036854775807, found 18446744073709551615"},
 		"too many founders": {"\x98\x02\x01" + greetingBytes(17, greetingEnd)[3:] + "\x05\xdc\x00\x41" +
 			strings.Repeat("\x01", 65) + "\x92\x00\x00\x00\x00", "field founders: expected 0 to 64 elements, found 65"},
@@ -141,9 +141,9 @@ func TestHostileBodies(t *testing.T) {
 			"byte 5: field claims: expected 0 to 8192 elements, found 8194"},
 		"at unsigned": {"\x95\x16\x00\xcf\xff\xff\xff\xff\xff\xff\xff\xff\x00\x90",
 			"byte 3: field at: expected at most 9223372036854775807"},
-		"start text": {"\x99\x15\x00\xa0\x05\x00\x00\x90\x90\x00",
+		"start text": {"\x9b\x15\x00\xa0\x05\x00\x00\x90\x90\x00\x00\xc2",
 			"byte 3: field start: expected an integer, found 0xa0"},
-		"odd history": {"\x9a\x14\x00\x01\x01\x01\x91\x01\x90\x90\x90\xce\x00\x00\x00\x00",
+		"odd history": {"\x9b\x14\x00\x01\x01\x01\x91\x01\x90\x90\x90\x00\xce\x00\x00\x00\x00",
 			"byte 6: field history: expected pairs of epoch and lsn, found 1 elements"},
 		"raft text": {"\x94\x17\x00\xa1a\xce\x00\x00\x00\x00",
 			"byte 3: field data: expected a byte string, found 0xa1"},
@@ -169,31 +169,31 @@ func TestHostileBodies(t *testing.T) {
 			"byte 5: field more: expected a boolean, found 0xc0"},
 		"more a number": {"\x99\x0b\x01\x02\x05\x01\x90\x00\x00\xce\x00\x00\x00\x00",
 			"byte 5: field more: expected a boolean, found 0x01"},
-		"match nil": {written + "\xc0\x90\x00\x90\xce\x00\x00\x00\x00",
+		"match nil": {written + "\xc0\x90\x00\x90\x00\xce\x00\x00\x00\x00",
 			"field match: expected an array, found 0xc0"},
-		"match of no kind": {written + "\x91\x00\x90\x00\x90\xce\x00\x00\x00\x00",
+		"match of no kind": {written + "\x91\x00\x90\x00\x90\x00\xce\x00\x00\x00\x00",
 			"field match: kind: expected 1 or 2, found 0"},
-		"match of kind 3": {written + "\x91\x03\x90\x00\x90\xce\x00\x00\x00\x00",
+		"match of kind 3": {written + "\x91\x03\x90\x00\x90\x00\xce\x00\x00\x00\x00",
 			"field match: kind: expected 1 or 2, found 3"},
-		"match of kind 257": {written + "\x91\xcd\x01\x01\x90\x00\x90\xce\x00\x00\x00\x00",
+		"match of kind 257": {written + "\x91\xcd\x01\x01\x90\x00\x90\x00\xce\x00\x00\x00\x00",
 			"field match: kind: expected at most 255, found 257"},
-		"match of old": {written + "\x92\x01\x02\x90\x00\x90\xce\x00\x00\x00\x00",
+		"match of old": {written + "\x92\x01\x02\x90\x00\x90\x00\xce\x00\x00\x00\x00",
 			"field match: expected nothing after kind 1 and pairs of epoch and lsn after kind 2, found kind 1 and " +
 				"1 elements"},
-		"match any and more": {written + "\x93\x01\x01\x02\x90\x00\x90\xce\x00\x00\x00\x00",
+		"match any and more": {written + "\x93\x01\x01\x02\x90\x00\x90\x00\xce\x00\x00\x00\x00",
 			"field match: expected nothing after kind 1"},
-		"unless odd": {written + "\x90\x92\x02\x01\x00\x90\xce\x00\x00\x00\x00",
+		"unless odd": {written + "\x90\x92\x02\x01\x00\x90\x00\xce\x00\x00\x00\x00",
 			"field unless: expected nothing after kind 1 and pairs of epoch and lsn after kind 2, found kind 2 and " +
 				"1 elements"},
-		"unless below zero": {written + "\x90\x93\x02\x01\xff\x00\x90\xce\x00\x00\x00\x00",
+		"unless below zero": {written + "\x90\x93\x02\x01\xff\x00\x90\x00\xce\x00\x00\x00\x00",
 			"field unless: expected an unsigned integer, found 0xff"},
 		"unless too many": {written + "\x90\xdc\x00\x23\x02" + strings.Repeat("\x01", 34) +
-			"\x00\x90\xce\x00\x00\x00\x00", "field unless: expected 0 to 33 elements, found 35"},
-		"write without unless": {strings.Replace(written, "\x9d", "\x9c", 1) + "\x90\x00\x90\xce\x00\x00\x00\x00",
-			"byte 0: expected 13 elements for kind 6, found 12"},
-		"too many shards": {"\x93\x08\x01\xdc\x10\x01" + strings.Repeat("\x00", 4097),
+			"\x00\x90\x00\xce\x00\x00\x00\x00", "field unless: expected 0 to 33 elements, found 35"},
+		"write without unless": {strings.Replace(written, "\x9e", "\x9d", 1) + "\x90\x00\x90\x00\xce\x00\x00\x00\x00",
+			"byte 0: expected 14 elements for kind 6, found 13"},
+		"too many shards": {"\x94\x08\x01\xdc\x10\x01" + strings.Repeat("\x00", 4097+1),
 			"byte 3: field shards: expected 0 to 4096 elements, found 4097"},
-		"last entries of three": {"\x99\x15\x00\x05\x05\x00\x00\x90\x93\x01\x02\x03\x00",
+		"last entries of three": {"\x9b\x15\x00\x05\x05\x00\x00\x90\x93\x01\x02\x03\x00\x00\xc2",
 			"byte 8: field lastentries: expected groups of shard, epoch, lastepoch and lsn, found 3 elements"},
 	} {
 		_, err := decoded([]byte(c.body))
@@ -244,17 +244,17 @@ func TestHostileListsOfNodes(t *testing.T) {
 
 // TestHostileWitnessFrames is TestHostileBodies for the frames witness, fetch and suffix.
 func TestHostileWitnessFrames(t *testing.T) {
-	const crc = "\xce\x00\x00\x00\x00"
-	witness := func(end string) string { return "\x9c\x1e\x00\x01\x05\x03\x04\x02" + end + "\x90\x90" + crc }
-	suffix := func(end string) string { return "\x9e\x20\x00\x01\x07" + end + "\x90\x90" + crc }
+	const clockAndCRC = "\x00\xce\x00\x00\x00\x00"
+	witness := func(end string) string { return "\x9d\x1e\x00\x01\x05\x03\x04\x02" + end + "\x90\x90" + clockAndCRC }
+	suffix := func(end string) string { return "\x9f\x20\x00\x01\x07" + end + "\x90\x90" + clockAndCRC }
 	withEntry := func(befores, replaced string) string {
-		return "\x9c\x1e\x00\x01\x05\x03\x04\x02\xc2\x94\xc4\x10" + strings.Repeat("r", 16) +
-			"\x03" + emptyRecord + "\x00" + befores + replaced + crc
+		return "\x9d\x1e\x00\x01\x05\x03\x04\x02\xc2\x94\xc4\x10" + strings.Repeat("r", 16) +
+			"\x03" + emptyRecord + "\x00" + befores + replaced + clockAndCRC
 	}
 	ones := func(n int) string { return "\xdc" + string([]byte{byte(n >> 8), byte(n)}) + strings.Repeat("\x01", n) }
 
 	for _, c := range []struct{ body, want string }{
-		{"\x9b" + witness("\xc2")[1:], "expected 12 elements for kind 30, found 11"},
+		{"\x9c" + witness("\xc2")[1:], "expected 13 elements for kind 30, found 12"},
 		{withEntry("\x90", "\x92\x01\xa0"), "field replaced: entry: expected at most 0, found 1"},
 		{withEntry("\x90", "\x92\x00\x05"), "field replaced: values: expected a string"},
 		{withEntry("\x90", "\x91\x00"), "field replaced: expected pairs of entry and values"},
@@ -288,7 +288,7 @@ func TestHostileRecords(t *testing.T) {
 		"\x99" + start + "\x00\xc0\xa0": "field record: updated: expected an integer, found 0xc0",
 		"\x99" + start + "\x00\x00\xc0": "field record: attributes: expected a string, found 0xc0",
 	} {
-		body := strings.TrimSuffix(written, emptyRecord) + record + "\x90\x90\x00\x90\xce\x00\x00\x00\x00"
+		body := strings.TrimSuffix(written, emptyRecord) + record + "\x90\x90\x00\x90\x00\xce\x00\x00\x00\x00"
 		if _, err := decoded([]byte(body)); !errors.Is(err, ErrFrame) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want ErrFrame with %q", err, want)
 		}
@@ -305,7 +305,7 @@ func TestIntegersInAnyFormat(t *testing.T) {
 		if err != nil || m.Shard != 6 {
 			t.Errorf("% x: got %+v, %v; want shard 6", six, m, err)
 		}
-		m, err = decoded([]byte("\x94\x04\x01" + six + "\xa0"))
+		m, err = decoded([]byte("\x95\x04\x01" + six + "\xa0\x00"))
 		if err != nil || m.Clock != 6 {
 			t.Errorf("% x: got %+v, %v; want clock 6", six, m, err)
 		}

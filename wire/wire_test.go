@@ -49,22 +49,22 @@ func samples() []*Message {
 	return []*Message{
 		{Kind: Error, ID: 1, Code: NotLeader, Text: "db-1 leads"},
 		{Kind: Hello, ID: 1, Greeting: g, Revision: 300, Slots: nodes},
-		{Kind: Welcome, ID: 1, Greeting: g, Clock: 1 << 40, Founders: []uint64{1 << 40, 7, 9},
+		{Kind: Welcome, ID: 1, Greeting: g, Clock: 1 << 40, Uptime: 6, Founders: []uint64{1 << 40, 7, 9},
 			Known: StoreStart{1 << 60, 3}, Revision: 300, Slots: nodes, Auth: shard.Auth{9, true}},
 		{Kind: Ping, ID: 2},
-		{Kind: Pong, ID: 2, Clock: 5},
+		{Kind: Pong, ID: 2, Clock: 5, Uptime: 4},
 		{Kind: Get, ID: 3, Shard: 23, Record: shard.Record{ID: "13AE742"}},
-		{Kind: Write, ID: 4, Shard: 1, Deadline: 1 << 50, Request: shard.RequestID{1, 2, 15: 9}, Op: shard.Update,
+		{Kind: Write, ID: 4, Shard: 1, Earliest: 1 << 49, Deadline: 1 << 50, Request: shard.RequestID{1, 2, 15: 9}, Op: shard.Update,
 			Fields: shard.HasName | shard.HasGroup, Record: r, Match: shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{Epoch: 1, LSN: 2}, {Epoch: 3, LSN: 4}}},
 			Unless: shard.Condition{Kind: shard.AnyVersion}},
 		{Kind: Outcome, ID: 4, Result: shard.Updated, Touched: 2, Record: r, Times: []uint64{900, 0, 1 << 20, 70}},
-		{Kind: Count, ID: 5, Set: []uint64{0, 7, 23}},
+		{Kind: Count, ID: 5, Survey: 300, Set: []uint64{0, 7, 23}},
 		{Kind: Counts, ID: 5, Counts: []ShardCount{{0, 12}, {7, 1 << 33}}},
-		{Kind: List, ID: 6, Shard: 2, Offset: 100000, After: []byte("u\x01k"), Limit: 100},
+		{Kind: List, ID: 6, Survey: 300, Shard: 2, Offset: 100000, After: []byte("u\x01k"), Limit: 100},
 		{Kind: Page, ID: 6, Shard: 2, Users: 1000, More: true, Records: []shard.Record{r, r}, LastEpoch: 4, LSN: 3},
 		{Kind: Ask, Shard: 1, Epoch: 2, Stream: 3},
 		{Kind: Position, Shard: 1, Epoch: 2, LSN: 3, LastEpoch: 1},
-		{Kind: Append, Shard: 1, Epoch: 2, LSN: 3, Applied: 2,
+		{Kind: Append, Clock: 1 << 60, Shard: 1, Epoch: 2, LSN: 3, Applied: 2,
 			Entries: []shard.Entry{created(shard.RequestID{5}, 2, 3),
 				{Request: shard.RequestID{6}, Result: shard.Deleted, ID: "a", Epoch: 2, LSN: 4, Wall: -1,
 					Before: shard.Before{true, 1 << 31, -4}, Replaced: `{"attributes.k":[1]}`}}},
@@ -73,24 +73,24 @@ func samples() []*Message {
 		{Kind: StreamError, Shard: 1, Epoch: 2, Code: Disk, Text: "no space left on device"},
 		{Kind: SnapBegin, Shard: 1, Epoch: 2, LSN: 3},
 		{Kind: SnapData, Shard: 1, Epoch: 2, Records: []shard.Record{r, {ID: "b", Epoch: 1, LSN: 2}}},
-		{Kind: SnapEnd, Shard: 1, Epoch: 2, LSN: 3, History: []shard.Position{{Epoch: 1, LSN: 1}, {Epoch: 2, LSN: 3}},
+		{Kind: SnapEnd, Clock: 1 << 60, Shard: 1, Epoch: 2, LSN: 3, History: []shard.Position{{Epoch: 1, LSN: 1}, {Epoch: 2, LSN: 3}},
 			Entries: []shard.Entry{replacing(created(shard.RequestID{5}, 2, 3))}},
-		{Kind: LeasePing, Start: 5, At: 1 << 50, Lease: 100e6, Sync: 300e6, State: IsUnhealthy | IsLeaving,
+		{Kind: LeasePing, Clock: 1 << 60, Urged: true, Start: 5, At: 1 << 50, Lease: 100e6, Sync: 300e6, State: IsUnhealthy | IsLeaving,
 			Claims: []Claim{{0, 1}, {23, 1 << 40}}, LastEntries: []LastEntry{{3, 7, 6, 1 << 33}}},
 		{Kind: LeasePong, At: 1 << 50, State: IsUnanswered, Claims: []Claim{{23, 1 << 40}}},
 		{Kind: Raft, Data: []byte{8, 1, 16, 2, 0xff}},
 		{Kind: Views, Views: []View{{1, 0, 1, true}, {7, 2, 1, false}}, IndexRevision: 3,
 			Indexed: []string{"attributes.org", "name"}, Auth: shard.Auth{9, true}},
 		{Kind: StoredPiece, Shard: 23, Epoch: 7},
-		{Kind: Ages, Shard: 1, Epoch: 2, Expiry: []uint64{7, 7, 1 << 33}},
+		{Kind: Ages, Clock: 1 << 60, Shard: 1, Epoch: 2, Expiry: []uint64{7, 7, 1 << 33}},
 		{Kind: SnapSum, Shard: 1, Epoch: 2, Users: 1000, Checksum: 1<<63 + 5},
 		{Kind: Scrub, Shard: 1, Epoch: 2, LSN: 3, Phase: 1, Users: 1000, Checksum: 9, Text: "they differ"},
 		{Kind: Cluster, Revision: 300, Slots: nodes, Ring: []uint64{0, 3}, Targets: []Pair{{0, 3}, {3, 0}},
 			Learners: []Learner{{1, 3}}},
-		{Kind: Witness, Shard: 1, Epoch: 5, LSN: 3, LastEpoch: 4, Applied: 2, More: true,
+		{Kind: Witness, Clock: 1 << 60, Shard: 1, Epoch: 5, LSN: 3, LastEpoch: 4, Applied: 2, More: true,
 			Entries: []shard.Entry{replacing(created(shard.RequestID{5}, 5, 4))}},
 		{Kind: Fetch, Shard: 1, Epoch: 5, LSN: 3, At: 6},
-		{Kind: Suffix, Shard: 1, Epoch: 7, Named: 5, Marker: 6, Base: 2, LSN: 1 << 33,
+		{Kind: Suffix, Clock: 1 << 60, Shard: 1, Epoch: 7, Named: 5, Marker: 6, Base: 2, LSN: 1 << 33,
 			History: []shard.Position{{Epoch: 4, LSN: 2}, {Epoch: 5, LSN: 4}}, Expiry: []uint64{0, 3},
 			Entries: []shard.Entry{replacing(created(shard.RequestID{5}, 5, 4))}},
 		{Kind: Changes, ID: 9, Cursors: []Cursor{{1, shard.FromPosition, shard.Position{Epoch: 4, LSN: 3}}, {2, shard.FromOldest, shard.Position{}}}},
@@ -98,11 +98,11 @@ func samples() []*Message {
 			Runs:    []Run{{1, shard.ChangesFound, shard.Position{Epoch: 4, LSN: 3}, shard.Position{Epoch: 5, LSN: 1 << 33}, 1}, {Shard: 2, State: shard.ChangesUnavailable}},
 			Entries: []shard.Entry{created(shard.RequestID{5}, 5, 4)}},
 		{Kind: SnapEvents, Shard: 1, Epoch: 7, Entries: []shard.Entry{created(shard.RequestID{}, 5, 4)}},
-		{Kind: CountBy, ID: 10, Set: []uint64{0, 7}, Fields: shard.HasEmail, Record: shard.Record{Email: "ada@example.org"}},
-		{Kind: ListBy, ID: 11, Shard: 2, Offset: 5, After: []byte("k"), Limit: 100, Fields: shard.HasEmail | shard.HasGroup,
+		{Kind: CountBy, ID: 10, Survey: 300, Set: []uint64{0, 7}, Fields: shard.HasEmail, Record: shard.Record{Email: "ada@example.org"}},
+		{Kind: ListBy, ID: 11, Survey: 300, Shard: 2, Offset: 5, After: []byte("k"), Limit: 100, Fields: shard.HasEmail | shard.HasGroup,
 			Record: shard.Record{Email: "ada@example.org", Group: -7}},
 		{Kind: Matches, ID: 10, Counts: []ShardCount{{0, 1}, {7, 0}}, Records: []shard.Record{r}},
-		{Kind: Search, ID: 12, Shard: 2, After: []byte("k"), Limit: 100,
+		{Kind: Search, ID: 12, Survey: 300, Shard: 2, After: []byte("k"), Limit: 100,
 			Selection: &search.Query{Terms: []search.Term{{Field: "group", Op: 2, Value: "7", Then: 1}}, Order: "name",
 				Descending: true, Above: []byte("a"), Below: []byte("b"), Index: "name"}, Set: []uint64{2, 5}, Wasted: 9},
 		{Kind: Hits, ID: 12, Shard: 2, More: true, After: []byte("m"), Records: []shard.Record{r}, Code: TooMany,
@@ -123,6 +123,15 @@ func sentBy(version uint64, m Message) *Message {
 	}
 	if version < capability.AuthFrames {
 		m.Auth = shard.Auth{}
+	}
+	if version < capability.ClusterClock {
+		m.Uptime, m.Earliest = 0, 0
+		if m.Kind != Welcome && m.Kind != Pong {
+			m.Clock = 0
+		}
+	}
+	if version < capability.Surveys {
+		m.Survey, m.Urged = 0, false
 	}
 	if version == lastReleased && (m.Kind == Hello || m.Kind == Welcome) {
 		m.Greeting.Least, m.Greeting.Most = 3, version

@@ -3,11 +3,15 @@ package admin
 import (
 	"testing"
 
+	"tandem/node/bus"
+	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/shard/views"
+	"tandem/wire/textapi"
 )
 
-func TestALeaseThatHasExpiredStillFencesEarlierViews(t *testing.T) {
+func TestAnyConfirmationFencesEarlierViews(t *testing.T) {
 	const now = 1000
 	witness := func(until int64) *replica.WitnessStream {
 		return &replica.WitnessStream{Level: true, LeaseUntil: until}
@@ -18,20 +22,25 @@ func TestALeaseThatHasExpiredStillFencesEarlierViews(t *testing.T) {
 		state  replica.State
 		want   bool
 	}{
-		"a current lease":                   {true, replica.State{LeaseUntil: now + 1}, true},
-		"an expired lease":                  {true, replica.State{LeaseUntil: now - 1}, true},
-		"no lease yet":                      {true, replica.State{CompleteSince: now}, false},
-		"a restarted leader":                {true, replica.State{LeaseUntil: now - 1, Restarted: true}, false},
-		"an expired lease of the witness":   {false, replica.State{Witness: witness(now - 1)}, true},
-		"no lease of the witness":           {false, replica.State{Witness: witness(0), LeaseUntil: now - 1}, false},
-		"the former leader may still serve": {false, replica.State{Witness: witness(now + 9), FreeFrom: now + 1}, false},
-		"alone":                             {false, replica.State{FreeFrom: now}, true},
-		"alone, but only just":              {false, replica.State{FreeFrom: now + 1}, false},
+		"a current lease":                 {true, replica.State{Confirmed: 1, LeaseUntil: now + 1}, true},
+		"an expired lease":                {true, replica.State{Confirmed: 1, LeaseUntil: now - 1}, true},
+		"no lease yet":                    {true, replica.State{CompleteSince: now}, false},
+		"a restarted leader":              {true, replica.State{Confirmed: 1, LeaseUntil: now - 1, Restarted: true}, false},
+		"an expired lease of the witness": {false, replica.State{Confirmed: 1, Witness: witness(now - 1)}, true},
+		"no lease of the witness":         {false, replica.State{Witness: witness(0), LeaseUntil: now - 1}, false},
+		"a promise that has not ended":    {false, replica.State{Confirmed: 1, Witness: witness(now), FreeFrom: now + 1}, false},
+		"alone":                           {false, replica.State{FreeFrom: now}, true},
+		"alone, but only just":            {false, replica.State{FreeFrom: now + 1}, false},
 	} {
 		r := c.state
 		r.Known, r.View = true, shard.View{Epoch: 1, Backup: 1, InSync: c.inSync}
-		if got := hasServed(&r, now); got != c.want {
-			t.Errorf("%s: got %t", name, got)
+		w := nodetest.Unopened(0)
+		start(w, bus.ViewsReport{Learnt: true, State: views.State{Views: []shard.View{r.View}}})
+		w.Loops = []*bus.ReplicaLoop{bus.NewReplicaLoop()}
+		respondWith(w.Loops[0].Inspect, []bus.ReplicaInfo{{State: r, Now: now}})
+
+		if got := handlePrivateList(w, nil).(textapi.PrivateList).Serves; (len(got) == 1) != c.want {
+			t.Errorf("%s: got the served shards %+v", name, got)
 		}
 	}
 }

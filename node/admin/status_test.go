@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
@@ -22,7 +21,7 @@ import (
 )
 
 // The values of these keys differ from run to run. The pinned responses have a question mark in their place.
-var varying = regexp.MustCompile(`"(time|build|serial|cpuSeconds|residentBytes|secondsAgo|` + certs.OfCA + `|` +
+var varying = regexp.MustCompile(`"(time|build|serial|cpuSeconds|residentBytes|` + certs.OfCA + `|` +
 	certs.OfProcess + `)":("[^"]*"|[-+.e0-9]+)`)
 
 // Scripts and released programs read STATUS, so it keeps its keys, their order, and the choice between an absent, a
@@ -83,7 +82,6 @@ func startWithEverySection(t *testing.T, w *bus.Wiring) {
 	w.Retention = space.Retention{For: int64(24 * time.Hour), MaxBytes: 1 << 20}
 	w.EventLogs.Store(&[]bus.EventLog{{Bytes: 100}, {Bytes: 20}})
 	w.Cluster.Origin.Store(&bus.Origin{Incarnation: [16]byte{1, 2, 3}, Recovered: 4})
-	w.Standstill.Store(&lease.Leap{At: host.Clock(), By: int64(400 * time.Millisecond)})
 	w.FormerStores.Store(&[]string{"/data/former"})
 	w.Aside.Store(&[]store.AsideCopy{
 		{Path: "/data/leftover", Shard: 1, Bytes: 10, Left: time.Minute, Kind: replica.Leftover},

@@ -328,7 +328,7 @@ func TestOnlyACopyThatWouldYieldCountsAsRoom(t *testing.T) {
 	}
 
 	for better, counts := range []bool{false, true, true} {
-		answer := replica.LeaderAnswer{Verdict: replica.Verdict{Better: better}, Until: math.MaxInt64}
+		answer := replica.LeaderAnswer{Verdict: replica.Verdict{Better: better}, Asked: 1, Until: math.MaxInt64}
 		w.Answers.Store(&map[string]replica.LeaderAnswer{path: answer})
 		pruned := store.PruneAsideCopies(asidePruning(&w.Node, w.DB, wireAside(w)))
 		publishAside(&w.Node, wireAside(w), pruned)

@@ -27,7 +27,7 @@ const (
 )
 
 // HandOver prepares a graceful shutdown. It transfers leadership to the backups, and waits for that while waiting can
-// help, or until abort is closed. Then it stops serving, and releases the neighbours from their lease promises, so that
+// help, or until abort is closed. Then it stops serving, and says goodbye to the neighbours, so that
 // they can continue without this node at once.
 func HandOver(wiring *bus.Wiring, abort <-chan struct{}) {
 	node := &wiring.Node

@@ -8,6 +8,7 @@ import (
 	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/wire"
 )
 
 // A turn in which a snapshot cannot be opened is short, and so is the pause after it.
@@ -36,5 +37,17 @@ func TestOutdatedSnapshotDoesNotDelayOtherShards(t *testing.T) {
 		}
 	case <-time.After(10 * time.Second):
 		t.Error("the other shard's snapshot has not begun after 10 s")
+	}
+}
+
+// Rule R118.
+func TestAChunkIsSentWithTheClock(t *testing.T) {
+	c := &catchUpSession{node: &nodetest.Unopened(0).Node, link: bus.NewLink()}
+	sendChunk(c, 1, []*wire.Message{{Kind: wire.Ages}, {Kind: wire.SnapEnd}})
+
+	for range 2 {
+		if m := (<-c.link.Out)[0].Message; m.Clock < shard.ClockOrigin {
+			t.Errorf("kind %d: got the clock %d, want a reading of the cluster's", m.Kind, m.Clock)
+		}
 	}
 }

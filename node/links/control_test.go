@@ -3,7 +3,9 @@ package links
 import (
 	"bufio"
 	"net"
+	"os"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -56,9 +58,40 @@ func TestLeasePingsPassData(t *testing.T) {
 		Claims: m.Claims})); err != nil {
 		t.Fatal(err)
 	}
-	promise := (<-session.In).Event
-	if promise.Kind != lease.PongReceived || promise.At != 7 || !slices.Equal(promise.Claims, []lease.Claim{{Shard: 3,
+	pong := (<-session.In).Event
+	if pong.Kind != lease.PongReceived || pong.At != 7 || !slices.Equal(pong.Claims, []lease.Claim{{Shard: 3,
 		Epoch: 2}}) {
-		t.Errorf("got %+v, want a pong at 7 for shard 3 in epoch 2", promise)
+		t.Errorf("got %+v, want a pong at 7 for shard 3 in epoch 2", pong)
+	}
+}
+
+// Rule R120.
+func TestOnlyARefusalAfterACloseIsReportedAsAnExit(t *testing.T) {
+	refused := &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}
+
+	for name, c := range map[string]struct {
+		closed bool
+		dials  []error
+		want   int
+	}{
+		"an exit":                   {true, []error{syscall.ECONNRESET, refused, refused}, 1},
+		"a reset":                   {true, []error{syscall.ECONNRESET, os.ErrDeadlineExceeded, syscall.EHOSTUNREACH}, 0},
+		"a refusal after a timeout": {false, []error{refused}, 0},
+	} {
+		connections, leases := make(chan bus.PeerConnection, 9), make(chan bus.LeaseEvent, 9)
+		e := &endpoint{wiring: &Wiring{Connections: connections, Leases: leases}, other: 2, mayExit: c.closed}
+		for _, err := range c.dials {
+			noteRefusal(e, err)
+		}
+
+		if len(connections) != c.want || len(leases) != c.want {
+			t.Fatalf("%s: got %d and %d reports, want %d of each", name, len(connections), len(leases), c.want)
+		}
+		for range c.want {
+			if toViews, toLeases := <-connections, <-leases; !toViews.Refused || toViews.Node != 2 ||
+				toLeases.Event.Kind != lease.DialRefused || toLeases.Peer != 2 {
+				t.Errorf("%s: got the reports %+v and %+v", name, toViews, toLeases)
+			}
+		}
 	}
 }

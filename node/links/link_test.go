@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/internal/proc"
 	"tandem/node/bus"
@@ -95,6 +96,55 @@ func TestLossWhileStoppingIsNotAWarning(t *testing.T) {
 	}
 }
 
+// readFrames lets a node read frames on a data connection, and returns the link.
+func readFrames(t *testing.T, w *bus.Wiring, codec wire.Codec, frames []byte) *bus.Link {
+	t.Helper()
+	link, failed := bus.NewLink(), make(chan error, 1)
+	conn := peer.Conn{Raw: lateConn{late: new(int)}, In: bufio.NewReader(bytes.NewReader(frames)), Codec: codec}
+	replicas := &bus.Replicas{Loops: []*bus.ReplicaLoop{bus.NewReplicaLoop()}}
+	replicas.ByShard = replicas.Loops
+
+	readData(endpoint{node: &w.Node, replicas: replicas, wiring: Wire(w, 1), link: link, conn: conn}, failed)
+	if err := <-failed; !errors.Is(err, io.EOF) {
+		t.Fatal(err)
+	}
+
+	return link
+}
+
+// Rule R118.
+func TestResponsesMoveTheClockOnlyForward(t *testing.T) {
+	const later = shard.ClockOrigin + int64(time.Hour)
+
+	for _, kind := range []wire.Kind{wire.Pong, wire.Suffix} {
+		w, codec := nodetest.Unopened(0), wire.NewCodec()
+		frames := codec.AppendFrame(nil, &wire.Message{Kind: kind, Clock: later})
+		readFrames(t, w, codec, codec.AppendFrame(frames, &wire.Message{Kind: kind, Clock: shard.ClockOrigin}))
+		if got := bus.ClusterClock(&w.Node); got < later {
+			t.Errorf("kind %d: the clock is %d ns behind the peer's", kind, later-got)
+		}
+	}
+}
+
+// Rule R118: the converted deadline must not be later than the original one.
+func TestDeadlinesAreConvertedOnlyForTheLastRelease(t *testing.T) {
+	const peerClock = 5000
+
+	for version, converts := range map[uint64]bool{capability.ClusterClock - 1: true, capability.ClusterClock: false} {
+		w, codec := nodetest.Unopened(0), wire.NewCodec().As(version)
+		before := bus.ClusterClock(&w.Node)
+		link := readFrames(t, w, codec, codec.AppendFrame(nil, &wire.Message{Kind: wire.Pong, Clock: peerClock}))
+
+		least, most := peerClock-bus.ClusterClock(&w.Node), peerClock-before
+		if !converts {
+			least, most = 0, 0
+		}
+		if got := (<-link.RelayEvents).Offset; got < least || got > most {
+			t.Errorf("version %d: got the offset %d, want %d to %d", version, got, least, most)
+		}
+	}
+}
+
 // The catch-up loop is told the queueing delay: the longest round trip of a ping minus the shortest.
 func TestPongsReportQueueDelay(t *testing.T) {
 	var pongs []byte
@@ -102,15 +152,7 @@ func TestPongsReportQueueDelay(t *testing.T) {
 		pongs = wire.NewCodec().AppendFrame(pongs, &wire.Message{Kind: wire.Pong,
 			ID: uint64(host.Clock() - int64(ago))})
 	}
-	link := bus.NewLink()
-	node := &bus.Node{Config: config.Config{PeerTimeout: time.Second}}
-	raw := lateConn{late: new(int)}
-	failed := make(chan error, 1)
-	readData(endpoint{node: node, replicas: &bus.Replicas{}, link: link,
-		conn: peer.Conn{Raw: raw, In: bufio.NewReader(bytes.NewReader(pongs)), Codec: wire.NewCodec()}}, failed)
-	if err := <-failed; !errors.Is(err, io.EOF) {
-		t.Fatal(err)
-	}
+	link := readFrames(t, nodetest.Unopened(0), wire.NewCodec(), pongs)
 	if queued := time.Duration(<-link.QueueDelay).Round(time.Minute); queued != time.Hour-time.Minute {
 		t.Errorf("got queue delay %v, want 59m", queued)
 	}
@@ -121,7 +163,7 @@ func TestDataConnectionEndsControlBackoff(t *testing.T) {
 	link, node := bus.NewLink(), &bus.Node{Log: slog.New(slog.DiscardHandler), Members: []proc.Member{{Name: "db-0"}}}
 	for range 2 { // the second signal must not block on the first
 		e := endpoint{node: node, replicas: &bus.Replicas{}, link: link}
-		e.conn.Mine.Founders = []uint64{1}
+		e.conn.Mine.Founders, e.conn.Codec = []uint64{1}, wire.NewCodec()
 		beginStream(&e)
 	}
 	e := &endpoint{delay: time.Hour, opened: link.Opened}

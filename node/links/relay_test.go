@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/shard"
@@ -36,13 +35,13 @@ func nextResponse(t *testing.T, conn *bus.Conn) *wire.Message {
 	}
 }
 
-// The relayed request gets an id that is unique on the link, and a deadline converted to the leader's clock. The client
+// The relayed request gets an id that is unique on the link, and a deadline with the link's offset. The client
 // gets the response under its original id.
 func TestRelayForwardsRequest(t *testing.T) {
 	wiring, conn := relayRig(t)
 	link := wiring.Links[1].Load()
 	request := &replica.Event{Kind: replica.WriteAsked, Shard: 3,
-		Caller: &bus.Caller{Conn: conn, ID: 77, ReceivedAt: 0}, Deadline: 1000,
+		Caller: &bus.Caller{Conn: conn, ID: 77, ReceivedAt: 0}, Earliest: 900, Deadline: 1000,
 		Change: shard.Change{Op: shard.Update, Request: [16]byte{9}, ID: "a", Name: "n", Email: "e",
 			Group: 4, Fields: shard.HasName, Match: shard.Condition{Kind: shard.OneOf,
 				Versions: []shard.Position{{Epoch: 1, LSN: 2}}}, Unless: shard.Condition{Kind: shard.AnyVersion}}}
@@ -57,7 +56,7 @@ func TestRelayForwardsRequest(t *testing.T) {
 	if m.Record.Epoch != 8 {
 		t.Errorf("relayed frame: got the epoch %d, want 8", m.Record.Epoch)
 	}
-	if sent.Stream != 1 || m.Kind != wire.Write || m.ID == 0 || m.Shard != 3 || m.Deadline != 6000 ||
+	if sent.Stream != 1 || m.Kind != wire.Write || m.ID == 0 || m.Shard != 3 || m.Earliest != 900 || m.Deadline != 6000 ||
 		m.Request != request.Change.Request || !reflect.DeepEqual(peer.ChangeOf(m), request.Change) {
 		t.Fatalf("relayed frame: got %+v, want the same write with deadline 6000", sent)
 	}
@@ -126,9 +125,9 @@ func TestRelayExpiresWrites(t *testing.T) {
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.WriteAsked, Caller: &bus.Caller{Conn: conn, ID: 5, ReceivedAt: 0},
-			Deadline: host.Clock() + int64(time.Hour)}}
+			Deadline: bus.ClusterClock(&wiring.Node) + int64(time.Hour)}}
 	link.Relays <- bus.Relay{Stream: 1, Request: &replica.Event{Kind: replica.WriteAsked,
-		Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}, Deadline: host.Clock() - 1}}
+		Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}, Deadline: bus.ClusterClock(&wiring.Node) - 1}}
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 7, ReceivedAt: 0}}}
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: 1, Offset: 1}

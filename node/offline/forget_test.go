@@ -34,8 +34,9 @@ func droppedCopy(t *testing.T, kind replica.AsideKind) string {
 
 // answer lets the node look at a dropped copy, about which a leader has answered.
 func answer(dir string, better int, life time.Duration) {
-	answers := map[string]replica.LeaderAnswer{dir: {Verdict: replica.Verdict{Better: better}, Until: int64(life)}}
-	clock := func() int64 { return 0 }
+	answers := map[string]replica.LeaderAnswer{
+		dir: {Verdict: replica.Verdict{Better: better}, Asked: 1, Until: 1 + int64(life)}}
+	clock := func() int64 { return 1 }
 	store.PruneAsideCopies(store.AsidePruning{Dir: filepath.Dir(dir), Answers: answers, Clock: clock, KeepFor: 1})
 }
 

@@ -45,6 +45,8 @@ func fakeLoops(t *testing.T, w *bus.Wiring, states *atomic.Pointer[[]replica.Sta
 					}
 				}
 				reply <- infos
+			case events := <-loop.In: // a ConfirmationAsked
+				events[0].Caller.(chan shard.Reply) <- shard.Reply{}
 			case reply := <-w.Purges.Seal:
 				reply <- 0
 			case reply := <-w.Purges.Retire:

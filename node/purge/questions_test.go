@@ -19,7 +19,7 @@ import (
 func TestOnlyACopyOfAServedShardGetsAnAnswer(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	own := shard.View{Epoch: 1, Leader: w.Self, Backup: 1, InSync: true}
-	serving := replica.State{Known: true, View: own, LeaseUntil: 1 << 62}
+	serving := replica.State{Known: true, View: own, LeaseUntil: 1 << 62, Confirmed: 1 << 62}
 	corrupt := serving
 	corrupt.Damage.Reason = "a bad block"
 	var states atomic.Pointer[[]replica.State]

@@ -35,7 +35,7 @@ func TestPurgeRemovesAClearedSuffix(t *testing.T) {
 	states.Store(&[]replica.State{serving})
 	fakeLoops(t, w, &states)
 
-	err = purgeShard(&w.Replicas, 0)
+	err = purgeShard(&w.Node, &w.Replicas, 0)
 	if found := nodetest.FilesContaining(w.Config.Data, name); err != nil || len(found) > 0 {
 		t.Errorf("got error %v, and the name in %v", err, found)
 	}

@@ -8,8 +8,10 @@ import (
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
+	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/shard/views"
+	"tandem/wire"
 )
 
 // A replica that is known to be corrupt is not read, or every request would hit the corruption and log it. The state
@@ -33,7 +35,7 @@ func TestCorruptReplicaIsNotRead(t *testing.T) {
 		if event.Unread {
 			t.Errorf("%s: the user is to be read from the disk", name)
 		}
-		if replica.NotServing(&r.state, now+1) == "" {
+		if replica.NotAccepting(&r.state, now+1) == "" {
 			t.Errorf("%s: the corrupt replica is serving", name)
 		}
 	}
@@ -107,6 +109,41 @@ func TestAnEventGetsTheStateThatWasPublishedBeforeIt(t *testing.T) {
 		}
 		if got := e.Cluster.Constraints.Revision; got != revision {
 			t.Fatalf("got revision %d, want %d", got, revision)
+		}
+	}
+}
+
+// Rule R118.
+func TestEntriesAreSentWithTheClock(t *testing.T) {
+	for name, send := range map[string]effectHandler{"append": sendAppend, "witness": sendToWitness} {
+		l, r := &loop{box: outbox{scratch: &wire.Message{}}}, &Replica{codec: wire.NewCodec()}
+		r.versions[1] = wire.Most
+		send(l, r, &replica.Effect{To: 1, Entries: nodetest.Entries()}, &replica.Event{Now: 3, Ahead: shard.ClockOrigin})
+
+		var m wire.Message
+		err := wire.NewCodec().Decode(&m, l.box.outbound[1][0].Frames[wire.HeadSize:])
+		if err != nil || m.Clock != shard.ClockOrigin+3 {
+			t.Errorf("%s: got the clock %d and the error %v", name, m.Clock, err)
+		}
+	}
+}
+
+// Rule R4.
+func TestABatchUrgesOnePingForEachGrantor(t *testing.T) {
+	l, leases := &loop{}, make(chan bus.LeaseEvent, 9)
+	for _, fx := range []replica.Effect{{To: 2, At: 5}, {To: 1, At: 7}, {To: 2, At: 6}} {
+		urgePing(l, nil, &fx, nil)
+	}
+	for range 2 {
+		flushOutbox(&Wiring{Leases: leases}, &l.box)
+	}
+
+	if len(leases) != 2 {
+		t.Fatalf("got %d events, want 2", len(leases))
+	}
+	for peer := 1; peer <= 2; peer++ {
+		if got := <-leases; got.Peer != peer || got.Event.Kind != lease.ResponseWaits || got.Event.At != 7 {
+			t.Errorf("got %+v, want a ping to node %d after the last read", got, peer)
 		}
 	}
 }

@@ -59,6 +59,9 @@ func fetch(t *testing.T, w *bus.Wiring, sealed shard.Suffix, after uint64) (m *w
 		if err := wire.NewCodec().Decode(m, body); err != nil || len(body) > wire.MaxFrame {
 			t.Fatalf("a frame of %d bytes: %v", len(body), err)
 		}
+		if m.Clock < shard.ClockOrigin {
+			t.Errorf("got the clock %d, want a reading of the cluster's", m.Clock)
+		}
 	}
 	if in := w.Loops[0].In; len(in) > 0 {
 		if e := (<-in)[0]; e.Kind == replica.DataDamaged {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tandem/node/bus"
+	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -17,7 +18,7 @@ func TestPrivateKeysTravelAheadOfUsers(t *testing.T) {
 	for version := uint64(wire.Least); version <= wire.Most; version++ {
 		private := new(atomic.Pointer[shard.Private])
 		private.Store(&shard.Private{Revision: 1})
-		node := &bus.Node{Private: bus.ReadOnly(private)}
+		node := &bus.Node{Private: bus.ReadOnly(private), Ahead: nodetest.Unopened(0).Ahead}
 		near, far := net.Pipe()
 		codec, finished := wire.NewCodec().As(version), make(chan struct{})
 		conn := newConn(node, near, codec, &wire.Greeting{})

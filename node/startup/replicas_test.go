@@ -2,7 +2,9 @@ package startup
 
 import (
 	"testing"
+	"time"
 
+	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/disk"
 	"tandem/node/nodetest"
@@ -34,9 +36,9 @@ func TestCountsAndPositionAreReadBack(t *testing.T) {
 // From the WAL, start-up keeps the location of each shard's entries and the recent request ids. An unreadable batch is
 // reported and does not affect the others.
 func TestStartupSummarizesTheWAL(t *testing.T) {
-	const now = 100 * shard.RememberFor
-	l := newWALSummary(nodetest.Layout.Shards, now)
-	for n, stamp := range []int64{now - 2*shard.RememberFor, now - 1, now + 1} {
+	node := &nodetest.Unopened(0).Node
+	l, now := newWALSummary(node), bus.ClusterClock(node)
+	for n, stamp := range []int64{now - 2*shard.RememberFor, now + int64(time.Hour), now - shard.RememberFor} {
 		part := store.EntriesPart(store.Copy{Layout: nodetest.Layout, Shard: 5, Family: 1, Counts: &store.Buckets{}},
 			[]shard.Entry{nodetest.Entry(5, uint64(n+1)*disk.IndexStep, 1)}, false, stamp)
 		l = summarizeBatch(summarizeBatch(l, store.JoinParts(nil, []store.Part{part})), []byte("no batch"))
@@ -56,5 +58,38 @@ func TestStartupSummarizesTheWAL(t *testing.T) {
 	restoreWindows(replicas, l.recent)
 	if len(replicas[5].Window) != 1 {
 		t.Errorf("got window %+v, want 1 entry", replicas[5].Window)
+	}
+}
+
+// Rules R18 and R118.
+func TestRequestIDsSurviveARebootAndAnUpgrade(t *testing.T) {
+	const hour, saved = int64(time.Hour), shard.ClockOrigin + 1000*int64(time.Hour)
+	w := nodetest.Unopened(0)
+	w.Config.Data = t.TempDir()
+
+	file, err := store.OpenClock(w.Config.Data)
+	if err == nil {
+		defer file.Close()
+		err = store.SaveClock(file, shard.SavedClock{Reading: saved, Uptime: host.Clock() + hour}) // before the reboot
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	resumeClock(w)
+
+	for name, c := range map[string]struct {
+		stamp int64
+		want  bool
+	}{
+		"stored at the last save":           {saved, true},
+		"stored long after the last save":   {saved + hour, true},
+		"expired before the last save":      {saved - shard.RememberFor, false},
+		"the last release's":                {host.Clock(), true},
+		"the last release's, expired":       {host.Clock() - shard.RememberFor, false},
+		"the last release's, before a boot": {host.Clock() + hour, false},
+	} {
+		if got := mayBeRetried(&w.Node, c.stamp); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
 	}
 }

@@ -104,7 +104,7 @@ func TestSignalInterruptsOpen(t *testing.T) {
 	}
 }
 
-// A signal that arrives while the WAL is read ends start-up before the start is recorded, which may wait for leases.
+// A signal that arrives while the WAL is read ends start-up before the start is recorded.
 func TestSignalEndsOpenAfterTheCurrentStep(t *testing.T) {
 	stop := make(chan os.Signal, 8)
 	wiring := bus.NewWiring(bus.Node{

@@ -84,7 +84,7 @@ func TestSuffixSurvivesRestarts(t *testing.T) {
 					t.Errorf("beside %s, flushed %v: got %+v, LSN %d, corruption %q; want %+v and LSN %d", beside, flushed,
 						r.Suffix, r.Last, r.Corruption, want, last)
 				}
-				if _, hasData, _ := readReplica(wiring, witnessed, 0); hasData != (last > 0) {
+				if _, hasData, _ := readReplica(wiring, witnessed); hasData != (last > 0) {
 					t.Errorf("beside %s, flushed %v: got other data %t after a start", beside, flushed, hasData)
 				}
 			}

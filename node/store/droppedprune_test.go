@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -9,9 +10,10 @@ import (
 	"tandem/shard/replica"
 )
 
-const pruneTime = 100
+const askedAt, pruneTime = 50, 100
 
 // pruneWith prunes the dropped copies in dir, on each of which the same answer was given.
+// Any reason to erase them was found before the question.
 func pruneWith(t *testing.T, dir string, answer replica.LeaderAnswer, p AsidePruning) (kept []AsideCopy, removed []string) {
 	t.Helper()
 	copies, err := AsideCopies(dir)
@@ -20,6 +22,7 @@ func pruneWith(t *testing.T, dir string, answer replica.LeaderAnswer, p AsidePru
 	p.Answers, p.Clock = map[string]replica.LeaderAnswer{}, func() int64 { return pruneTime }
 	for _, c := range copies {
 		p.Answers[c.Path] = answer
+		p.Known = append(p.Known, AsideCopy{Path: c.Path, DueAt: askedAt - 1})
 	}
 	p.Dir = dir
 	pruned := PruneAsideCopies(p)
@@ -29,7 +32,7 @@ func pruneWith(t *testing.T, dir string, answer replica.LeaderAnswer, p AsidePru
 }
 
 func answerOf(better int, lostWrites bool, until int64) replica.LeaderAnswer {
-	return replica.LeaderAnswer{Verdict: replica.Verdict{Better: better, LostWrites: lostWrites}, Until: until}
+	return replica.LeaderAnswer{Verdict: replica.Verdict{Better: better, LostWrites: lostWrites}, Asked: askedAt, Until: until}
 }
 
 func TestEveryReasonToEraseADroppedCopyNeedsAnAnswer(t *testing.T) {
@@ -64,6 +67,33 @@ func TestEveryReasonToEraseADroppedCopyNeedsAnAnswer(t *testing.T) {
 					t.Errorf("%s, answer %+v: got the report %+v", name, answer, kept[0])
 				}
 			}
+		}
+	}
+}
+
+// The answer never expires, as on a node whose clock has stood still.
+func TestADroppedCopyWaitsForTheAnswerToALaterQuestion(t *testing.T) {
+	dir, name := t.TempDir(), "dropped-20260102T150405.000Z-4.12-shard-07"
+	createFiles(t, dir, name+"/CURRENT")
+
+	var known []AsideCopy
+	for _, c := range []struct {
+		name                  string
+		shortfall, asked, now int64
+		goes                  bool
+	}{
+		{"no reason", 0, 10, 11, false},
+		{"a reason after the question", 1, 10, 20, false},
+		{"the reason has passed", 0, 25, 30, false},
+		{"it is back", 1, 35, 40, false},
+		{"a question at that time", 1, 40, 50, false},
+		{"a later question", 1, 41, 60, true},
+	} {
+		answer := replica.LeaderAnswer{Verdict: replica.Verdict{Better: 2}, Asked: c.asked, Until: math.MaxInt64}
+		pruned := PruneAsideCopies(AsidePruning{Dir: dir, Known: known, KeepFor: 10, Shortfall: c.shortfall,
+			Answers: map[string]replica.LeaderAnswer{filepath.Join(dir, name): answer}, Clock: func() int64 { return c.now }})
+		if known = pruned.Kept; pruned.Err != nil || (len(pruned.Removed) == 1) != c.goes {
+			t.Fatalf("%s: got %+v, want it removed: %t", c.name, pruned, c.goes)
 		}
 	}
 }

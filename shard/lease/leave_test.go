@@ -18,7 +18,7 @@ func waitBehind(w *Waited, obstacle Obstacle, lasts time.Duration) (waited time.
 }
 
 func TestStopWaitsWhileThatCanHelp(t *testing.T) {
-	ping := Event{Kind: PingReceived, Store: 7, Start: 2, Lease: 100 * ms}
+	ping := Event{Kind: PingReceived, Store: 7, Start: 2}
 	leaving, suspended := ping, ping
 	leaving.Leaving = true
 	suspended.Unhealthy = true

@@ -34,7 +34,7 @@ func learnerTakeover(restarted bool, namedAt, cutAt, firstPing, lastPing int64) 
 
 		events := []Event{{Kind: Ticked, Now: at * ms}}
 		if firstPing <= at && at <= lastPing {
-			events = append(events, Event{Kind: PingReceived, Store: 7, Start: 4, At: at * ms, Lease: 100 * ms, Now: at * ms,
+			events = append(events, Event{Kind: PingReceived, Store: 7, Start: 4, At: at * ms, Now: at * ms,
 				LastEntries: report(2, shard.Position{Epoch: 1, LSN: 9})})
 		}
 
@@ -78,9 +78,9 @@ func TestRemovingALearnerDoesNotDelayATakeover(t *testing.T) {
 	p, _ := stepAll(sessionAt(1, inSync, 1000*ms),
 		Event{Kind: ViewsLearnt, Store: 7, Now: 1000 * ms, Views: []shard.View{inSync, {}, {}},
 			Topology: shard.Topology{Learners: []int{2, shard.NoNode, shard.NoNode}}},
-		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Claims: claimsIn(1), Now: 1000 * ms})
+		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Claims: claimsIn(1), Now: 1000 * ms})
 	p, _ = stepAll(p, ticksOf(1005*ms, 1100*ms)...)
-	p, _ = stepAll(p, Event{Kind: PingReceived, Store: 7, Start: 1, At: 2, Lease: 100 * ms, Unhealthy: true, Now: 1100 * ms},
+	p, _ = stepAll(p, Event{Kind: PingReceived, Store: 7, Start: 1, At: 2, Unhealthy: true, Now: 1100 * ms},
 		Event{Kind: ViewsLearnt, Store: 7, Now: 1100 * ms, Views: []shard.View{renewed, {}, {}}})
 
 	_, out := stepAll(p, ticksOf(1105*ms, 1125*ms)...)
@@ -93,7 +93,7 @@ func TestSuspendedBackupIsNotReadmitted(t *testing.T) {
 	for _, suspended := range []bool{false, true} {
 		_, out := stepAll(sessionAt(0, shard.View{Epoch: 2, Leader: 0, Backup: 1}, 1000*ms),
 			Event{Kind: NoticeGiven, Now: 1001 * ms, Notice: shard.AckRequired, Epoch: 2},
-			Event{Kind: PingReceived, Now: 1001 * ms, Store: 7, Start: 1, At: 1001 * ms, Lease: 100 * ms, Unhealthy: suspended},
+			Event{Kind: PingReceived, Now: 1001 * ms, Store: 7, Start: 1, At: 1001 * ms, Unhealthy: suspended},
 			Event{Kind: NoticeGiven, Now: 1001 * ms, Notice: shard.CaughtUp, Epoch: 2})
 
 		readmits := false

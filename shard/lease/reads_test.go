@@ -23,7 +23,7 @@ func TestLeaderThatCannotReadHandsOver(t *testing.T) {
 			for now := from; now < to; now += 10 * ms {
 				var out []Effect
 				p, out = stepAll(p, Event{Kind: Ticked, Now: now},
-					Event{Kind: PingReceived, Store: 7, Start: 1, At: now, Lease: 100 * ms, Claims: asked, Now: now},
+					Event{Kind: PingReceived, Store: 7, Start: 1, At: now, Claims: asked, Now: now},
 					Event{Kind: PongReceived, Store: 7, At: now, Claims: claims, Now: now})
 				n, _ := countEffects(out, TellDrain)
 				drains += n

@@ -39,7 +39,7 @@ func report(viewEpoch uint64, at shard.Position) []LastEntry {
 
 // restartedPing returns a ping of the peer's second process, which requests no lease.
 func restartedPing(now int64, entries []LastEntry) Event {
-	return Event{Kind: PingReceived, Store: 7, Start: 4, At: now, Lease: 100 * ms, LastEntries: entries, Now: now}
+	return Event{Kind: PingReceived, Store: 7, Start: 4, At: now, LastEntries: entries, Now: now}
 }
 
 // A backup that restarted together with its leader never takes over if its log is shorter than the leader's. With a
@@ -103,7 +103,7 @@ func TestRestartedBackupWaitsForLeadersPosition(t *testing.T) {
 // A backup that did not restart has lost no writes, whatever its restarted leader reports (rule R24).
 func TestRunningBackupTakesOverWithoutWaiting(t *testing.T) {
 	p, _ := stepAll(sessionAt(1, inSync, 1000*ms),
-		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Lease: 100 * ms, Now: 1000 * ms})
+		Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Now: 1000 * ms})
 	p.Shares[0].Unverified = false
 
 	farAhead := report(1, shard.Position{Epoch: 5, LSN: 99})

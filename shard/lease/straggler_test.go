@@ -66,7 +66,7 @@ func (w *ward) run(duration int64) {
 				w.due[peer] = w.due[peer][1:]
 			}
 			if ping := w.pings[peer]; w.trips[peer] >= 0 && w.now%(20*ms) == 0 {
-				ping.Kind, ping.At, ping.Lease, ping.Start = PingReceived, w.now, 100*ms, ping.Start+2
+				ping.Kind, ping.At, ping.Start = PingReceived, w.now, ping.Start+2
 				w.step(peer, ping)
 			}
 		}

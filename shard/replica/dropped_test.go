@@ -13,15 +13,16 @@ func TestOnlyAServingLeaderVouchesForADroppedCopy(t *testing.T) {
 		state State
 		want  int
 	}{
-		"in sync":       {State{View: inSync, LeaseUntil: 2}, 2},
+		"in sync":       {State{View: inSync, LeaseUntil: 9, Confirmed: 2}, 2},
 		"alone":         {State{View: shard.View{Epoch: 2, Backup: 1}}, 1},
-		"disputed":      {State{View: inSync, LeaseUntil: 2, Scrub: Scrub{Dispute: "they differ"}}, 1},
-		"without lease": {State{View: inSync}, 0},
-		"corrupt":       {State{View: inSync, LeaseUntil: 2, Damage: Damage{Reason: "a bad block"}}, 0},
-		"the backup":    {State{View: inSync, LeaseUntil: 2, Self: 1, Standing: Verified}, 0},
+		"disputed":      {State{View: inSync, LeaseUntil: 9, Confirmed: 2, Scrub: Scrub{Dispute: "they differ"}}, 1},
+		"without lease": {State{View: inSync, Confirmed: 2}, 0},
+		"unconfirmed":   {State{View: inSync, LeaseUntil: 9, Confirmed: 1}, 0},
+		"corrupt":       {State{View: inSync, LeaseUntil: 9, Confirmed: 2, Damage: Damage{Reason: "a bad block"}}, 0},
+		"the backup":    {State{View: inSync, LeaseUntil: 9, Confirmed: 2, Self: 1, Standing: Verified}, 0},
 	} {
 		c.state.Known = true
-		if got := Judge(&c.state, shard.Position{}, 1); got != (Verdict{Better: c.want}) {
+		if got := Judge(&c.state, shard.Position{}, 1, 3); got != (Verdict{Better: c.want}) {
 			t.Errorf("%s: got %+v, want %d better copies", name, got, c.want)
 		}
 	}

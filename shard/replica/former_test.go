@@ -70,9 +70,38 @@ func TestLeaderAnswersWithALateLease(t *testing.T) {
 		r := State{Known: true, View: shard.View{Epoch: 3, Backup: 1, InSync: true}, CompleteSince: now,
 			LeaseUntil: c.leaseUntil, Lag: lag.Lag{Message: c.messageLag}}
 
-		answers := len(onServingQuery(&r, &Event{Epoch: 3, Now: now}, nil)) > 0
-		if consents := Consents(&r, r.View, false, now); answers != c.want || consents != c.want {
+		onServingQuery(&r, &Event{Epoch: 3, Now: now})
+		if c.leaseUntil > 0 {
+			r.Confirmed = now + 1
+		}
+		answers := count(respond(&r, now, nil), SendServing) > 0
+		if consents := Consents(&r, r.View, false, 0, now); answers != c.want || consents != c.want {
 			t.Errorf("%+v: got answers = %t and consents = %t", c, answers, consents)
+		}
+	}
+}
+
+// Rules R38 and R110.
+func TestLeaderAllowsAnErasureOnlyAfterAConfirmation(t *testing.T) {
+	question := Event{Kind: servingQueried, Caller: "former", Epoch: 1, Until: 77, Now: 10}
+
+	r, effects := drive(connectedLeader(second), question, confirms(1, 10))
+	if count(effects, SendServing) > 0 || Consents(&r, r.View, false, 10, 11) {
+		t.Fatalf("got the effects %+v or a consent, want neither before a later ping", effects)
+	}
+	r, effects = drive(r, confirms(1, 11))
+	if fx := lastEffect(t, effects, SendServing); fx.Caller != "former" || fx.At != 77 || fx.LSN != 7 {
+		t.Errorf("got the answer %+v", fx)
+	}
+	if !Consents(&r, r.View, false, 10, 11) {
+		t.Error("got no consent after the confirmation")
+	}
+
+	question.Now = 20
+	for _, end := range []Event{learn(alone), {Kind: Ticked, Now: 20 + WaitFor}} {
+		r, effects = drive(connectedLeader(second), question, end)
+		if count(effects, SendServing)+count(effects, Answer)+len(r.Waiting) > 0 {
+			t.Errorf("got the effects %+v, want the question dropped without a response", effects)
 		}
 	}
 }

@@ -142,7 +142,7 @@ func TestBackupPublishesOnlyWhatItsLeaderApplied(t *testing.T) {
 		Event{Kind: LeaderTold, LSN: 7, Epoch: 1, Caller: stream, Now: 1},
 		Event{Kind: EntriesCame, Caller: stream, Epoch: 1, Applied: 7, Entries: []shard.Entry{entry}, Now: 2},
 		Event{Kind: DiskStored, LSN: 8, Now: 3},
-		Event{Kind: ChangesAsked, Query: query, Caller: "consumer", Now: 4})
+		Event{Kind: ChangesAsked, Query: query, Caller: "consumer", Now: 4}, confirms(1, 5))
 	if count(effects, Answer) != 0 {
 		t.Fatalf("before the leader has applied LSN 8: got effects %+v, want no response", effects)
 	}

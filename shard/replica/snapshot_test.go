@@ -146,7 +146,7 @@ func TestAPromotedBackupKeepsNothingOfItsRole(t *testing.T) {
 		begin, Event{Kind: DiskWiped}, someUsers, fromStream(Event{Kind: AgesCame, Ages: []uint64{900}}))
 
 	r, effects := drive(r, Event{Kind: ViewLearnt, Learnt: &NewView{View: shard.View{Epoch: 3, Leader: 1, Backup: 0}}})
-	if count(effects, Wipe) != 1 || NotServing(&r, 1) == "" {
+	if count(effects, Wipe) != 1 || NotAccepting(&r, 1) == "" {
 		t.Fatalf("got effects %+v, want the partial snapshot wiped before the replica serves", effects)
 	}
 

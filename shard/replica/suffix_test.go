@@ -118,12 +118,12 @@ func TestLogsAreComparedAfterAWitness(t *testing.T) {
 		r, effects = drive(r, Event{Kind: ViewLearnt, Now: now,
 			Learnt: &NewView{View: shard.View{Epoch: 3, Backup: 1, InSync: true}}},
 			Event{Kind: LeaseCame, Epoch: 3, Until: second, Now: now})
-		if NotServing(&r, now) == "" || count(effects, SendAsk) != 1 {
+		if NotAccepting(&r, now) == "" || count(effects, SendAsk) != 1 {
 			t.Fatalf("got effects %+v, want the leader to ask for the backup's position and not to serve", effects)
 		}
 
 		r, _ = drive(r, Event{Kind: PeerPosition, Stream: 1, Epoch: 3, LSN: end, LastEpoch: 1, Now: now})
-		if reason := NotServing(&r, now); (reason == "") != serves {
+		if reason := NotAccepting(&r, now); (reason == "") != serves {
 			t.Errorf("the backup's log ends at LSN %d: got reason %q, want serving to be %v", end, reason, serves)
 		}
 	}

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"tandem/internal/capability"
+	"tandem/internal/host"
+	"tandem/node/bus"
+	"tandem/node/nodetest"
+	"tandem/node/store"
+	"tandem/shard"
+	"tandem/wire"
+)
+
+const clockLeap = int64(time.Hour)
+
+// Rule R118.
+func TestALeapOfTheClockExpiresWritesAndIsSavedByAllNodes(t *testing.T) {
+	nodes := startCluster(t)
+	ids := nodetest.IDs(0, 6)
+
+	var clients []client
+	for _, node := range nodes[:2] { // the leader of shard 0, and the backup that relays to it
+		old := connectAs(t, node, capability.ClusterClock-1)
+		if old.ahead > 0 || old.ahead < -clockLeap {
+			t.Errorf("the last release's protocol: the clock is %d ns ahead of the uptime", old.ahead)
+		}
+		if got := old.askServed(write(ids[node.Self], shard.Create, byte(node.Self+1))); got.Result != shard.Created {
+			t.Errorf("node %d, before the leap: got %+v, want Created", node.Self, got)
+		}
+		clients = append(clients, old, connect(t, node))
+	}
+
+	leapt := bus.ClusterClock(&nodes[2].Node) + clockLeap
+	bus.HearClock(nodes[2].Cluster.Ahead, leapt)
+	for _, node := range nodes {
+		eventually(t, "the leap is saved", func() bool {
+			saved, _ := store.ReadClock(node.Config.Data)
+			return saved.Reading >= leapt
+		})
+	}
+
+	for i, c := range clients {
+		m := write(ids[2+i], shard.Create, byte(3+i))
+		if got := c.askServed(m); got.Code != wire.Overdue {
+			t.Errorf("client %d, after the leap: got %+v, want Overdue", i, got)
+		}
+		c.ahead = c.ask(&wire.Message{Kind: wire.Ping, ID: 2}).Clock - host.Clock()
+		if got := c.askServed(m); got.Result != shard.Created {
+			t.Errorf("client %d, after a pong: got %+v, want Created", i, got)
+		}
+	}
+
+	early := write(ids[2], shard.Delete, 10)
+	early.Earliest, early.Deadline = leapt+clockLeap, early.Deadline+2*clockLeap
+	for _, node := range nodes[:2] {
+		if got := connect(t, node).ask(early); got.Code != wire.Unavailable || !strings.Contains(got.Text, "catch up") {
+			t.Errorf("node %d, before the write's period: got %+v, want Unavailable", node.Self, got)
+		}
+	}
+}
+
+// Rule R118. The frames name no shard of the cluster, so that they do not disturb it.
+func TestOnlyTheFramesOfNodesMoveTheClock(t *testing.T) {
+	node := startCluster(t)[0]
+
+	for _, role := range []string{shard.RoleGateway, shard.RoleNode} {
+		raw, err := net.Dial("tcp", node.Config.Listen)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer raw.Close()
+		greetAs(t, raw, node, role, "db-1")
+		c := newClient(t, raw)
+
+		for _, kind := range []wire.Kind{wire.Append, wire.Witness, wire.Ages, wire.SnapEnd, wire.LeasePing} {
+			sent := bus.ClusterClock(&node.Node) + clockLeap
+			frame := c.codec.AppendFrame(nil, &wire.Message{Kind: kind, Shard: 9999, Clock: sent})
+			if _, err := raw.Write(frame); err != nil {
+				t.Fatal(err)
+			}
+
+			pong := c.ask(&wire.Message{Kind: wire.Ping, ID: 2})
+			for pong.Kind != wire.Pong {
+				pong = c.hear()
+			}
+			if moved := pong.Clock >= sent; moved != (role == shard.RoleNode) || pong.Uptime > host.Clock() {
+				t.Errorf("kind %d from a %s: got %+v after the reading %d", kind, role, pong, sent)
+			}
+		}
+	}
+}
+
+// Rule R119.
+func TestANodeRefusesASurveyOfEarlierViews(t *testing.T) {
+	node := startCluster(t)[0]
+	c := connect(t, node)
+
+	for _, set := range [][]uint64{nil, {0}} {
+		var revision uint64
+		eventually(t, "a survey of the current views is answered", func() bool {
+			state := node.State.Load()
+			revision = shard.RevisionOf(state.Views, &state.Topology)
+			got := c.ask(&wire.Message{Kind: wire.Count, ID: 2, Set: set, Survey: revision})
+			return got.Kind == wire.Counts && len(got.Counts) == len(set)
+		})
+		if got := c.ask(&wire.Message{Kind: wire.Count, ID: 2, Set: set, Survey: revision - 1}); got.Code != wire.Outdated {
+			t.Errorf("the shards %v: got %+v, want Outdated", set, got)
+		}
+	}
+}
+
+// Rule R74.
+func TestOnlyAConfirmedLeaderJudgesACopy(t *testing.T) {
+	for i, node := range startCluster(t) { // the leader of shard 0, its backup, and a node without a replica
+		want := fmt.Sprintf(`"better":%d`, []int{2, 0, 0}[i])
+		if got := line(t, node, "JUDGE 0 0 0"); !strings.Contains(strings.ToLower(got), want) {
+			t.Errorf("node %d: got %s, want %s", i, got, want)
+		}
+	}
+}
