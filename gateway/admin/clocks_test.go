@@ -41,21 +41,3 @@ func TestWrongClocksAreNamed(t *testing.T) {
 		t.Error("a slow query counts as a reading of the clock")
 	}
 }
-
-func TestOnlyARecentStandstillIsShown(t *testing.T) {
-	const day = 24 * 3600
-	for name, c := range map[string]struct {
-		stood *textapi.Standstill
-		hints int
-	}{
-		"never":         {stood: nil, hints: 0},
-		"for no time":   {stood: &textapi.Standstill{}, hints: 0},
-		"just now":      {stood: &textapi.Standstill{Milliseconds: 400}, hints: 1},
-		"two days ago":  {stood: &textapi.Standstill{Milliseconds: 400, SecondsAgo: 2 * day}, hints: 1},
-		"four days ago": {stood: &textapi.Standstill{Milliseconds: 400, SecondsAgo: 4 * day}, hints: 0},
-	} {
-		if got := standstillHints(textapi.Status{ClockStood: c.stood}); len(got) != c.hints {
-			t.Errorf("%s: got %q, want %d hints", name, got, c.hints)
-		}
-	}
-}

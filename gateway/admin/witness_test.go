@@ -20,7 +20,7 @@ func TestStatusShowsWitnesses(t *testing.T) {
 	leader := textapi.Replica{Role: "leader", Epoch: 5, Replication: "witnessed", Witness: "db-2", Since: since}
 	waiting := leader
 	waiting.NotServing = true
-	waiting.Error = replica.NotServing(&replica.State{Known: true, Peer: "db-1", View: shard.View{Backup: 1},
+	waiting.Error = replica.NotAccepting(&replica.State{Known: true, Peer: "db-1", View: shard.View{Backup: 1},
 		Witness: &replica.WitnessStream{Name: "db-2"}}, 1)
 	backup := leader
 	backup.Role = "backup"

@@ -75,12 +75,12 @@ func TestRetryKeepsTheRequestID(t *testing.T) {
 	}
 }
 
-// TestDeadlinesAreInTheNodesClock checks that each connection converts deadlines to its node's clock, and that a
-// deadline is never later than the time at which the gateway abandons the attempt.
-func TestDeadlinesAreInTheNodesClock(t *testing.T) {
+// TestDeadlinesAreInTheClustersClock checks that each connection converts deadlines to the cluster's clock, and that
+// a deadline is never later than the time at which the gateway abandons the attempt.
+func TestDeadlinesAreInTheClustersClock(t *testing.T) {
 	t.Parallel()
 	connecting := host.Clock()
-	r := newRig(t, ample, ample/2)
+	r := newRig(t, ample, ample/4)
 	before := host.Clock()
 	r.Must(201, "POST", "/api/user/", ada)
 	after := host.Clock()
@@ -88,7 +88,7 @@ func TestDeadlinesAreInTheNodesClock(t *testing.T) {
 	// The gateway may underestimate a node's clock by the round trip that has measured it.
 	maxRoundTrip := after - connecting
 	deadline := writesSeen(r)[0].Deadline - fake.ClockOffset
-	if deadline > after+int64(ample/2) || deadline < before+int64(ample/2)-int64(time.Second)-maxRoundTrip {
+	if deadline > after+int64(ample/4) || deadline < before+int64(ample/4)-int64(time.Second)-maxRoundTrip {
 		t.Errorf("the deadline is %v behind the request's begin", time.Duration(deadline-before))
 	}
 }

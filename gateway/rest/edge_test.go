@@ -87,7 +87,8 @@ func TestSlowUploadDoesNotUseTheDeadline(t *testing.T) {
 // write could miss one that is short enough to wait out.
 func checkDeadlineBeginsAfterPause(t *testing.T, write func(r *rig, pause func())) {
 	connecting := host.Clock()
-	r := newRig(t, ample, 2*ample) // so an attempt has the request's deadline
+	const deadline = 8 * time.Second // less than shard.WriteLife, which would hide it
+	r := newRig(t, deadline, ample)  // so an attempt has the request's deadline
 
 	// The gateway may underestimate a node's clock by the round trip that has measured it, and the time of a request's
 	// arrival by a tick of the kernel.
@@ -98,7 +99,7 @@ func checkDeadlineBeginsAfterPause(t *testing.T, write func(r *rig, pause func()
 		resumed <- host.Clock()
 	})
 
-	began := writesSeen(r)[0].Deadline - fake.ClockOffset - int64(ample)
+	began := writesSeen(r)[0].Deadline - fake.ClockOffset - int64(deadline)
 	if early := time.Duration(<-resumed - began); early > maxError {
 		t.Errorf("the deadline began %v before the pause ended", early)
 	}

@@ -35,7 +35,7 @@ func TestOneUser(t *testing.T) {
 	}
 	r.Must(409, "POST", "/api/user", ada)
 	read := r.Must(200, "GET", "/api/user/13AE742", "")
-	if read.Body != ada+"\n" || read.Header.Get("ETag") != `"1-1"` || read.Header.Get("Tandem-Nodes-Touched") != "1" ||
+	if read.Body != ada+"\n" || read.Header.Get("ETag") != `"1-1"` || read.Header.Get("Tandem-Nodes-Touched") != "2" ||
 		read.Header.Get("Cache-Control") != "no-cache, no-transform" {
 		t.Errorf("read: %q, %v", read.Body, read.Header)
 	}

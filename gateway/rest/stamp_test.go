@@ -15,8 +15,9 @@ import (
 
 // foreignStamp returns a stamp that another gateway of a rig's nodes issued some time ago.
 func foreignStamp(r *rig, age time.Duration) string {
-	now := host.Clock()
-	return shard.NewStamp(router.AppendClocks(nil, r.service.Router, now)[1:], now-int64(age))
+	then := host.Clock() - int64(age)
+	clocks := router.AppendClocks(nil, r.service.Router, then)[1:]
+	return shard.NewStamp(clocks, then, router.ClusterClock(r.service.Router, then))
 }
 
 func TestAWriteExpiresWithItsStamp(t *testing.T) {
@@ -38,6 +39,41 @@ func TestAWriteExpiresWithItsStamp(t *testing.T) {
 	r.Must(400, "DELETE", path, "", api.StampHeader, "yesterday")
 	if r.Must(204, "DELETE", path, "", api.StampHeader, foreignStamp(r, time.Second)).Header.Get(api.StampHeader) == "" {
 		t.Error("an ageing stamp was not renewed")
+	}
+}
+
+func TestAStampFixesTheExpiryOnTheClustersClock(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample)
+	stamp := foreignStamp(r, 0)
+	r.Must(201, "POST", "/api/user", ada, api.StampHeader, stamp)
+	m, expiry := writesSeen(r)[0], shard.StampExpiry(stamp)
+	if m.Deadline > expiry || m.Earliest != expiry-shard.RememberFor {
+		t.Errorf("the write may start from %d to %d, but its stamp expires at %d", m.Earliest, m.Deadline, expiry)
+	}
+
+	// All machines' clocks have stood still but one. The gateway first learns of that from a node's refusal.
+	stamp = foreignStamp(r, 0)
+	r.store.Leap(time.Minute)
+	if got := r.Do("DELETE", "/api/user/13AE742", "", api.StampHeader, stamp); got.Status != 503 && got.Status != 428 {
+		t.Errorf("got %d %s, want a refusal", got.Status, got.Body)
+	}
+	r.Must(428, "DELETE", "/api/user/13AE742", "", api.StampHeader, stamp)
+}
+
+func TestStampsWorkBesideTheLastRelease(t *testing.T) {
+	t.Parallel()
+	current := newRig(t, ample, ample/2)
+	old := current.downgrade(current.nodes...) // like the last release, it knows only the nodes' uptimes
+
+	for from, to := range map[*rig]*rig{current: old, old: current} {
+		stamp := from.Must(200, "GET", "/livez", "", api.StampHeader, api.NoStamp).Header.Get(api.StampHeader)
+		if hasReading := shard.StampExpiry(stamp) != 0; hasReading != (from == current) {
+			t.Errorf("%s has a reading of the cluster's clock: %v", stamp, hasReading)
+		}
+		to.Must(201, "POST", "/api/user", ada, api.StampHeader, stamp)
+		to.Must(428, "DELETE", "/api/user/13AE742", "", api.StampHeader, foreignStamp(from, shard.StampLife))
+		to.Must(204, "DELETE", "/api/user/13AE742", "", api.StampHeader, foreignStamp(from, 0))
 	}
 }
 

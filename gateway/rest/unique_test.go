@@ -255,7 +255,7 @@ func TestALookupNeedsAVerifiedConstraint(t *testing.T) {
 	for _, query := range queries {
 		got := r.Must(200, "GET", query, "")
 		touched := got.Header.Get("Tandem-Nodes-Touched")
-		if !strings.Contains(got.Body, `"id":"a"`) && got.Body != `{"count":1}`+"\n" || touched != "1" && touched != "2" {
+		if !strings.Contains(got.Body, `"id":"a"`) && got.Body != `{"count":1}`+"\n" || touched != "2" && touched != "3" {
 			t.Errorf("%s: got %+v", query, got)
 		}
 	}

@@ -22,7 +22,7 @@ func TestExclude(t *testing.T) {
 	}
 	cover, excluded := []int{0, 2, 0, 0, 2, 0}, NewExclusions()
 	all := []uint64{0, 1, 2, 3, 4, 5}
-	frames := planCount(views, cover, all, excluded.split, shard.Filter{})
+	frames := planCount(views, cover, all, excluded.split, shard.Filter{}, 0)
 	if len(frames) != 2 || !slices.Equal(frames[0].message.Set, []uint64{0, 2, 3, 5}) {
 		t.Fatalf("got frames %+v, want 2, the first for shards 0, 2, 3 and 5", frames)
 	}
@@ -31,7 +31,7 @@ func TestExclude(t *testing.T) {
 	if !excluded.unresponsive[2] || !excluded.unreachable[2] || excluded.unresponsive[0] || len(excluded.rejected) > 0 {
 		t.Fatalf("got %+v, want only node 2 excluded, as unreachable", excluded)
 	}
-	frames = planCount(views, []int{0, 1, 0, 0, 1, 0}, all, excluded.split, shard.Filter{})
+	frames = planCount(views, []int{0, 1, 0, 0, 1, 0}, all, excluded.split, shard.Filter{}, 0)
 	if len(frames) != 5 {
 		t.Fatalf("after the split: got frames %+v, want 5", frames)
 	}

@@ -115,7 +115,7 @@ func TestUndecodableFrameIsReported(t *testing.T) {
 }
 
 // The latest pong sets the clock offset, whether the offset grows or shrinks. Other responses do not change it, and a
-// deadline converted to the node's clock is never too late.
+// deadline converted to the cluster's clock is never too late.
 func TestLatestPongSetsClockOffset(t *testing.T) {
 	link := testLink()
 	link.tick = time.Hour // no heartbeat
@@ -123,7 +123,7 @@ func TestLatestPongSetsClockOffset(t *testing.T) {
 	in, shared := bufio.NewReader(theirs), &wire.Message{Kind: wire.Write, Op: shard.Delete,
 		Record: shard.Record{ID: "a"}, Deadline: 1000}
 	for _, ahead := range []int64{fake.ClockOffset, 3 * fake.ClockOffset, -fake.ClockOffset, 2 * fake.ClockOffset} {
-		r := request{message: shared, reply: make(chan reply, 1)}
+		r := request{message: shared, reply: make(chan reply, 1), attempt: attempt{period: shard.Period{Deadline: 1}}}
 		if ahead != fake.ClockOffset {
 			link.requests <- r
 			pong := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Pong, Clock: host.Clock() + ahead})
@@ -135,6 +135,8 @@ func TestLatestPongSetsClockOffset(t *testing.T) {
 				t.Fatal(got.err)
 			}
 		}
+		fake.Eventually(func() bool { return link.shared.Load() != nil })
+		r.attempt.period = periodAt(link, &Wave{}, attempt{startBy: 1000}, nil)
 		link.requests <- r
 		got := readOne(t, in).Deadline - 1000
 		if got > ahead || got < ahead-int64(time.Minute) {

@@ -96,7 +96,7 @@ func scanFrame(t *testing.T, q *api.ListQuery, version uint64) *wire.Message {
 
 	link := newLink("db-0", never, nil)
 	link.version.Store(&version)
-	frames := planScan(&j, &ViewSet{Nodes: []Node{{Links: []*Link{link}}}}, []int{0}, false)
+	frames := planScan(&j, &ViewSet{Nodes: []Node{{Links: []*Link{link}}}}, []int{0}, false, 0)
 
 	return asReceived(t, frames[0].message, version)
 }

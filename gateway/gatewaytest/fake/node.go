@@ -13,8 +13,11 @@ import (
 	"tandem/wire"
 )
 
-// ClockOffset is how far the clock of the fake nodes is ahead of this machine's.
-const ClockOffset = int64(1e15)
+// How far the clocks of the fake nodes are ahead of this machine's.
+const (
+	ClockOffset  = shard.ClockOrigin // the cluster's clock, before any Leap
+	uptimeOffset = int64(1e15)
+)
 
 // Action is what a hook has the node do with a request.
 type Action int

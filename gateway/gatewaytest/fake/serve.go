@@ -6,6 +6,8 @@ import (
 	"net"
 	"time"
 
+	"tandem/internal/capability"
+	"tandem/shard"
 	"tandem/wire"
 )
 
@@ -37,7 +39,7 @@ func (n *Node) Serve(conn net.Conn) {
 		}
 
 		b := n.receive(m)
-		action, response := n.decide(m, &b)
+		action, response := n.decide(m, &b, codec.Version())
 		switch action {
 		case Silent:
 			continue
@@ -57,6 +59,9 @@ func (n *Node) Serve(conn net.Conn) {
 		isWelcome := m.Kind == wire.Hello && response.Kind == wire.Welcome
 		if isWelcome {
 			codec = codec.As(min(m.Greeting.Most, response.Greeting.Most))
+		}
+		if codec.Version() < capability.ClusterClock {
+			response.Clock = response.Uptime
 		}
 		frames := codec.AppendFrame(nil, response)
 		if isWelcome && b.cluster != nil {
@@ -92,7 +97,7 @@ func (n *Node) receive(m *wire.Message) behaviour {
 }
 
 // decide returns what the node does with a frame, and its response if it has one. Even a deaf node calls its hook.
-func (n *Node) decide(m *wire.Message, b *behaviour) (Action, *wire.Message) {
+func (n *Node) decide(m *wire.Message, b *behaviour, version uint64) (Action, *wire.Message) {
 	action := Respond
 	var response *wire.Message
 	if isRequest(m) && b.hook != nil {
@@ -105,6 +110,14 @@ func (n *Node) decide(m *wire.Message, b *behaviour) (Action, *wire.Message) {
 		return action, response
 	}
 
+	isCount := m.Kind == wire.Count || m.Kind == wire.CountBy
+	if isCount && m.Survey != 0 && !shard.Vouches(settledRevision(b), m.Survey) {
+		return Respond, &wire.Message{Kind: wire.Error, Code: wire.Outdated, Text: "this node has later views"}
+	}
+	if m.Kind == wire.Write && version >= capability.ClusterClock && n.Store.isOverdue(m.Deadline) {
+		return Respond, &wire.Message{Kind: wire.Error, Code: wire.Overdue, Text: "the deadline has passed"}
+	}
+
 	response = n.Store.Respond(n.Name, m)
 	switch m.Kind {
 	case wire.Hello:
@@ -113,6 +126,17 @@ func (n *Node) decide(m *wire.Message, b *behaviour) (Action, *wire.Message) {
 		response.Text = b.failingChecks
 	}
 	return Respond, response
+}
+
+// settledRevision returns the revision of the views and the topology that a node announces, or 0 if it has none.
+func settledRevision(b *behaviour) (revision uint64) {
+	if b.cluster != nil {
+		revision = b.cluster.Revision
+	}
+	for _, v := range b.views {
+		revision += v.Epoch
+	}
+	return revision
 }
 
 // completeWelcome adds what differs between nodes to the store's response to a handshake. It returns an error response

@@ -20,6 +20,10 @@ type Store struct {
 	Slots   []shard.Slot   // the nodes that Views refers to; if nil, node i is db-i
 	Indexes shard.IndexSet // which of the indexes on email and group exist
 
+	// The cluster's clock.
+	ahead   int64 // of this machine's
+	leaptTo int64 // its reading after the last Leap
+
 	// The users.
 	Users map[string]shard.Record           // by id
 	Order map[int][]shard.Record            // cache for Ordered, by shard; set it to nil after changing Users
@@ -42,6 +46,8 @@ type Store struct {
 func NewStore(layout shard.Layout) *Store {
 	s := &Store{
 		Layout:       layout,
+		ahead:        ClockOffset,
+		leaptTo:      shard.ClockOrigin,
 		Users:        map[string]shard.Record{},
 		done:         map[shard.RequestID]*wire.Message{},
 		MaxPage:      maxLimit,
@@ -60,7 +66,8 @@ func NewStore(layout shard.Layout) *Store {
 func Greeting(name string) wire.Greeting {
 	return wire.Greeting{Least: wire.Least, Most: wire.Most, Cluster: "tandem", Role: "node", Name: name,
 		Incarnation: [16]byte{1}, Ring: shard.RingHash([]string{"db-0", "db-1", "db-2"}), Shards: 24,
-		Lease: int64(100 * time.Millisecond), Grace: int64(120 * time.Millisecond), Store: 1}
+		Lease: int64(100 * time.Millisecond), Grace: int64(120 * time.Millisecond), Store: 1,
+		Start: wire.StoreStart{Nonce: 1}}
 }
 
 // Respond returns the named node's response to a message.
@@ -82,16 +89,17 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 
 	switch m.Kind {
 	case wire.Hello:
-		return &wire.Message{Kind: wire.Welcome, Clock: host.Clock() + ClockOffset, Greeting: Greeting(name)}
+		return &wire.Message{Kind: wire.Welcome, Clock: host.Clock() + s.ahead, Uptime: host.Clock() + uptimeOffset,
+			Greeting: Greeting(name)}
 	case wire.Ping:
-		return &wire.Message{Kind: wire.Pong, Clock: host.Clock() + ClockOffset}
+		return &wire.Message{Kind: wire.Pong, Clock: host.Clock() + s.ahead, Uptime: host.Clock() + uptimeOffset}
 	case wire.Echo:
 		return &wire.Message{Kind: wire.Echo, Data: m.Data}
 	case wire.Get:
 		if user, exists := s.Users[m.Record.ID]; exists {
-			return &wire.Message{Kind: wire.Outcome, Result: shard.Found, Touched: 1, Record: user}
+			return &wire.Message{Kind: wire.Outcome, Result: shard.Found, Touched: 2, Record: user}
 		}
-		return &wire.Message{Kind: wire.Outcome, Result: shard.Missing, Touched: 1}
+		return &wire.Message{Kind: wire.Outcome, Result: shard.Missing, Touched: 2}
 	case wire.Count, wire.CountBy:
 		return s.count(m)
 	case wire.List, wire.ListBy:
@@ -104,6 +112,22 @@ func (s *Store) Respond(name string, m *wire.Message) *wire.Message {
 		return s.changes(name, m)
 	}
 	return s.writeOnce(m)
+}
+
+// Leap moves the cluster's clock forward. To a gateway, that is as if its own machine had been paused.
+func (s *Store) Leap(by time.Duration) {
+	s.Mutex.Lock()
+	defer s.Mutex.Unlock()
+	s.ahead += int64(by)
+	s.leaptTo = host.Clock() + s.ahead
+}
+
+// isOverdue reports whether a deadline had passed by the last Leap. Time alone expires no write, so that no test
+// depends on the machine's speed.
+func (s *Store) isOverdue(deadline int64) bool {
+	s.Mutex.Lock()
+	defer s.Mutex.Unlock()
+	return deadline < s.leaptTo
 }
 
 // checkRole returns an error response if the named node may not serve a request, and nil otherwise.

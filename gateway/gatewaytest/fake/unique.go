@@ -40,7 +40,7 @@ func (s *Store) uniqueStep(m *wire.Message) *wire.Message {
 	}
 
 	current, exists := s.reservations[id]
-	response := &wire.Message{Kind: wire.Outcome, Result: shard.Missing, Touched: 1, Record: current}
+	response := &wire.Message{Kind: wire.Outcome, Result: shard.Missing, Touched: 2, Record: current}
 	switch {
 	case m.Revision != s.constraints.Revision: // the gateway knows other constraints
 		response.Result = shard.Unreserved
@@ -74,7 +74,7 @@ func ownersOf(r shard.Record) []string { return shard.Owners(&r) }
 // checkTokens returns the rejection of a write that lacks a valid token for a value that it gives a user, or nil.
 func (s *Store) checkTokens(m *wire.Message, before, after shard.Record) *wire.Message {
 	for _, v := range unique.Gained(s.constraints.List, &before, &after) {
-		reply := shard.Reply{Result: shard.Unreserved, Touched: 1, Record: shard.Record{ID: v.Reservation}, Field: v.Field}
+		reply := shard.Reply{Result: shard.Unreserved, Touched: 2, Record: shard.Record{ID: v.Reservation}, Field: v.Field}
 		isValid := func(t shard.Token) bool {
 			return t.Reservation == v.Reservation && t.LSN > s.floors[after.ID+t.Reservation]
 		}
