@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -21,11 +22,18 @@ import (
 
 const maxOperations = 1_000_000
 
+// indexQueries are the requests that the index on group serves, by name. It is never modified.
+var indexQueries = map[string]string{
+	"count-by": "/api/user/count?scan=false&group=7",
+	"list-by":  "/api/user?scan=false&group=7",
+	"search":   "/api/user?scan=false&filter=group=7+OR+group=8",
+}
+
 // microCommand is "bench micro": it counts the nodes that each operation touches.
 type microCommand struct {
 	Nodes      []int `help:"Cluster sizes to measure." default:"3,5,9"`
 	Operations int   `help:"Number of operations per cluster." default:"600"`
-	Strict     bool  `help:"Fail if a read or write touches more than two nodes, or a count or list more than N/2+1."`
+	Strict     bool  `help:"Fail if a read or write touches more than two nodes, or a query more than N/2+1."`
 	rig.BinFlag
 }
 
@@ -64,7 +72,8 @@ func (c microCommand) Run(ctx context.Context) error {
 
 		if c.Strict {
 			text, v := judgeTouched(nodes, touched)
-			fmt.Printf("%s (periodic frames are not counted: %s)\n", text, strings.Join(cluster.UpkeepNames(), ", "))
+			fmt.Printf("%s (confirmations count, but not periodic frames: %s)\n", text,
+				strings.Join(cluster.UpkeepNames(), ", "))
 			if v.Code != check.ExitPass {
 				return check.Announce([]check.Verdict{v})
 			}
@@ -74,23 +83,30 @@ func (c microCommand) Run(ctx context.Context) error {
 	return nil
 }
 
-// judgeTouched holds the most nodes that each operation touched against its bound. An unmeasured operation fails.
-// A read touches two nodes if the gateway cannot reach the leader, because the backup replica then forwards it.
+// judgeTouched holds the most nodes that each operation touched against its bound. An unmeasured operation fails,
+// and so does a get that touches only one node: its confirmation (rule R4) has then been skipped or overlooked.
 func judgeTouched(nodes int, touched map[string]map[int]uint64) (text string, v check.Verdict) {
 	half := nodes/2 + 1
 	bounds := map[string]int{workload.OpGet: 2, workload.OpCreate: 2, workload.OpUpdate: 2, workload.OpDelete: 2,
 		workload.OpCount: half, workload.OpList: half}
+	for kind := range indexQueries {
+		bounds[kind] = half
+	}
 
 	var found []string
 	for _, kind := range slices.Sorted(maps.Keys(bounds)) {
-		most := 0
+		least, most := 1, 0
+		if kind == workload.OpGet {
+			least = 2
+		}
 		for n := range touched[kind] {
 			most = max(most, n)
 		}
 		found = append(found, fmt.Sprintf("%s %d", kind, most))
-		if most == 0 || most > bounds[kind] {
+		if most < least || most > bounds[kind] {
 			v.Code = check.ExitAssert
-			v.Reasons = append(v.Reasons, fmt.Sprintf("%s: expected 1 to %d nodes, found %d", kind, bounds[kind], most))
+			v.Reasons = append(v.Reasons,
+				fmt.Sprintf("%s: expected %d to %d nodes, found %d", kind, least, bounds[kind], most))
 		}
 	}
 	return fmt.Sprintf("of %d nodes (N/2+1 is %d), at most: %s", nodes, half, strings.Join(found, ", ")), v
@@ -99,7 +115,8 @@ func judgeTouched(nodes int, touched map[string]map[int]uint64) (text string, v 
 // measureMicro runs the operations against a new cluster in dir, one at a time, so that each frame belongs to the
 // current one. It returns the numbers of requests by operation, and then by the nodes that they touched.
 func measureMicro(ctx context.Context, c microCommand, nodes int, dir string) (map[string]map[int]uint64, error) {
-	own, err := rig.Start(ctx, cluster.OwnSettings{Nodes: nodes, Bin: c.Bin, Dir: dir, Tap: true})
+	indexes := strings.TrimSuffix("group,"+os.Getenv("TANDEM_INDEXES"), ",")
+	own, err := rig.Start(ctx, cluster.OwnSettings{Nodes: nodes, Bin: c.Bin, Dir: dir, Indexes: indexes, Tap: true})
 	if err != nil {
 		return nil, err
 	}
@@ -135,6 +152,20 @@ func measureMicro(ctx context.Context, c microCommand, nodes int, dir string) (m
 			touched[op.Kind] = map[int]uint64{}
 		}
 		touched[op.Kind][cluster.Contacted(own.Own)]++
+	}
+
+	for kind, path := range indexQueries {
+		touched[kind] = map[int]uint64{}
+		for range c.Operations/20 + 1 { // about as many as there were lists
+			_, _, err := target.Fetch(client, http.MethodGet, client.URL+path, client.Timeout)
+			switch {
+			case ctx.Err() != nil:
+				return nil, dev.ErrInterrupted
+			case err != nil && c.Strict:
+				return nil, fmt.Errorf("%s: %w", kind, err)
+			}
+			touched[kind][cluster.Contacted(own.Own)]++
+		}
 	}
 	return touched, nil
 }

@@ -7,7 +7,8 @@ import (
 )
 
 func TestEachOperationHasItsBoundOnNodes(t *testing.T) {
-	bounds := map[string]int{"get": 2, "create": 2, "update": 2, "delete": 2, "count": 5, "list": 5}
+	bounds := map[string]int{"get": 2, "create": 2, "update": 2, "delete": 2, "count": 5, "list": 5,
+		"count-by": 5, "list-by": 5, "search": 5}
 	touched := map[string]map[int]uint64{}
 	for kind, bound := range bounds {
 		touched[kind] = map[int]uint64{bound: 100}
@@ -24,5 +25,10 @@ func TestEachOperationHasItsBoundOnNodes(t *testing.T) {
 			}
 		}
 		touched[kind] = good
+	}
+
+	touched["get"] = map[int]uint64{1: 100}
+	if text, v := judgeTouched(9, touched); v.Code != check.ExitAssert {
+		t.Errorf("%s: gets without confirmations have passed", text)
 	}
 }

@@ -8,11 +8,12 @@ import (
 )
 
 // upkeep has the kinds of frame that timers send, so that they belong to no request. Applied follows an Append to the
-// same node, possibly after the response. Every other kind counts as a contact, also one that is added later.
+// same node, possibly after the response. Every other kind counts as a contact, also one that is added later, and so
+// does a lease ping that responses wait for.
 var upkeep = []wire.Kind{wire.Hello, wire.Ping, wire.LeasePing, wire.Raft, wire.Ask, wire.Applied, wire.Scrub,
 	wire.Echo}
 
-// UpkeepNames returns the names of the kinds of frame that Contacted ignores.
+// UpkeepNames returns the names of the kinds of frame that Contacted ignores, unless they are urged.
 func UpkeepNames() (names []string) {
 	layouts := wire.NewCodec().Layouts()
 	for _, kind := range upkeep {
@@ -31,7 +32,8 @@ func tapFrames(b []byte, contacted chan<- struct{}) []byte {
 		if size > len(b) {
 			break
 		}
-		if !slices.Contains(upkeep, wire.Kind(b[kindAt])) {
+		kind := wire.Kind(b[kindAt])
+		if !slices.Contains(upkeep, kind) || (kind == wire.LeasePing && isUrged(b[wire.HeadSize:size])) {
 			select {
 			case contacted <- struct{}{}:
 			default:
@@ -40,6 +42,12 @@ func tapFrames(b []byte, contacted chan<- struct{}) []byte {
 		b = b[size:]
 	}
 	return b
+}
+
+// isUrged reports whether the body of a lease ping asks for a confirmation (rule R4).
+func isUrged(body []byte) bool {
+	var m wire.Message
+	return wire.NewCodec().Decode(&m, body) == nil && m.Urged
 }
 
 // Contacted returns how many nodes have received a frame other than upkeep, from any process, since the last call. It
