@@ -173,6 +173,8 @@ func resend(requests []capturedRequest, sessions map[string]session, speed float
 		delete(r.object, frametext.KeyID)
 		delete(r.object, "request")
 		delete(r.object, "deadline")
+		delete(r.object, "earliest") // it is a reading of the captured cluster's clock
+		delete(r.object, "survey")   // and this a revision of that cluster's views
 		if kind := r.object[frametext.KeyKind]; kind == "get" || kind == "write" {
 			delete(r.object, "shard")
 		}

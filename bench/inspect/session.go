@@ -40,7 +40,7 @@ type session struct {
 	Raw         net.Conn
 	In          *bufio.Reader
 	Codec       wire.Codec
-	ClockOffset int64 // the node's CLOCK_BOOTTIME minus this machine's, in nanoseconds
+	ClockOffset int64 // the cluster's clock minus this machine's CLOCK_BOOTTIME, in nanoseconds
 }
 
 // openSession connects to a node and performs the handshake. Errors wrap ErrSession.

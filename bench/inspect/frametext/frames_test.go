@@ -108,8 +108,8 @@ func TestNoteKeysDoNotCollideWithFields(t *testing.T) {
 				t.Errorf("%s has a field %s, which collides with a reserved JSON key", row.Name, s.Name)
 			}
 		}
-		if len(row.Fields) > 12 {
-			t.Errorf("%s: got %d fields, want at most 12, because Make assumes a one-byte array header",
+		if row.Checksum && len(row.Fields) > 12 {
+			t.Errorf("%s: got %d fields, want at most 12, because appendChecksum assumes a one-byte array header",
 				row.Name, len(row.Fields))
 		}
 	}
