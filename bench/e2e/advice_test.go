@@ -154,10 +154,6 @@ func TestAdviceForMismatchedNodes(t *testing.T) {
 	other.killNodes()
 
 	c.stop(0)
-	c.relaunchWith(0, "--lease", "1s", "--grace", "1200ms")
-	c.awaitAdvice("restart the node whose --lease or --grace differs")
-
-	c.stop(0)
 	c.restoreDataDir(0, other.dataDirs()[0])
 	c.relaunch(0)
 	c.awaitAdvice("restart the node that has another cluster's data")

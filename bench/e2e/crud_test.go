@@ -67,8 +67,8 @@ func (c *testCluster) createUsers(t *testing.T) {
 
 func (c *testCluster) readUsers(t *testing.T) {
 	got := c.must(200, "GET", "/api/user/13AE742", "")
-	if got.user(t) != (workload.User{ID: "13AE742", Name: "Ada Lovelace", Email: "ada@example.org", Group: 7}) || got.touched() != 1 {
-		t.Errorf("get: got %s with headers %v, want the created user and 1 node touched", got.body, got.header)
+	if got.user(t) != (workload.User{ID: "13AE742", Name: "Ada Lovelace", Email: "ada@example.org", Group: 7}) || got.touched() != 2 {
+		t.Errorf("get: got %s with headers %v, want the created user and 2 nodes touched", got.body, got.header)
 	}
 	if slash := c.must(200, "GET", "/api/user/13AE742/", ""); slash.body != got.body {
 		t.Errorf("get with a trailing slash: got %s, want the same user", slash.body)

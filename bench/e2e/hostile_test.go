@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
+	"tandem/internal/capability"
 	"tandem/internal/cli/dev"
 	"tandem/shard"
 	"tandem/wire"
@@ -221,6 +222,7 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 		wire.WrongShards:      func(g wire.Greeting) wire.Greeting { g.Shards++; return g },
 		wire.WrongLease: func(g wire.Greeting) wire.Greeting {
 			g.Role, g.Name, g.Lease, g.Grace = "node", "db-1", 1e9, 2e9
+			g.Most = capability.ConfirmedReads - 1 // only the last release depends on promises
 			return g
 		},
 		wire.WrongName: func(g wire.Greeting) wire.Greeting { g.Role = "king"; return g },

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/api"
 	"tandem/shard"
 )
 
@@ -59,6 +60,44 @@ func TestIdempotencyKeySurvivesLeaderAndGateway(t *testing.T) {
 	again(other, http.StatusUnprocessableEntity)
 	if users := c.count(); users != 0 {
 		t.Errorf("got %d users, want 0, because the only one was deleted", users)
+	}
+}
+
+func TestKeysAndStampsSurviveARestartOfAllNodes(t *testing.T) {
+	t.Parallel()
+	c := startTest(t, 3)
+	newStamp := func() string {
+		return c.must(200, "GET", "/livez", "", api.StampHeader, api.NoStamp).header.Get(api.StampHeader)
+	}
+	const path, update = "/api/user/13AE742", `{"id":"13AE742","group":2}`
+	c.eventually(201, "POST", "/api/user/", ada, "Idempotency-Key", "create")
+
+	// The stamp of a gateway whose clock has stood still: only its reading of the cluster's clock shows its age.
+	stamp := newStamp()
+	expiredReading := shard.NewStamp(nil, 0, shard.StampExpiry(stamp)-2*shard.StampLife)
+	c.must(428, "DELETE", path, "", api.StampHeader, newStamp()+expiredReading)
+
+	headers := []string{"Idempotency-Key", "update", api.StampHeader, stamp}
+	send := func() (got reply) {
+		for end := time.Now().Add(patience); got.status != 200 && got.status != 428; time.Sleep(10 * time.Millisecond) {
+			if got, _ = c.ask("PUT", "/api/user/", update, headers...); time.Now().After(end) {
+				t.Fatalf("got %d %s, want 200, or 428 once the stamp has expired", got.status, got.body)
+			}
+		}
+		return got
+	}
+	send()
+	tag := c.eventually(200, "GET", path, "").header.Get("ETag")
+
+	c.killNodes()
+	c.launchNodes()
+	c.settle()
+	c.eventually(200, "GET", path, "")
+
+	c.must(428, "DELETE", path, "", api.StampHeader, newStamp()+expiredReading)
+	again := send()
+	if got := c.eventually(200, "GET", path, "").header.Get("ETag"); got != tag {
+		t.Errorf("the repeated update got %d, and has changed the version from %s to %s", again.status, tag, got)
 	}
 }
 

@@ -156,50 +156,30 @@ func TestDifferentNodeOrderIsRejected(t *testing.T) {
 	c.readNamed("u", "x", 10)
 }
 
-// TestMismatchedLeaseTimesAreRejected starts a node whose lease is longer than its neighbours' grace period covers. Its
-// connections are rejected, both sides report why, and the other nodes continue.
-func TestMismatchedLeaseTimesAreRejected(t *testing.T) {
-	t.Parallel()
-	c := startTest(t, 3)
-	c.stop(0)
-	c.relaunchWith(0, "--lease", "1s", "--grace", "1200ms")
-	c.awaitNodeStatus(0, `node db-1":"lease: `, `node db-2":"lease: `, "120 ms")
-	c.awaitNodeStatus(1, `node db-0":"lease: `, "1000 ms")
-	c.createNamed("u", "x", 30)
-	c.stop(0)
-	c.start(0)
-	c.settle()
-	c.readNamed("u", "x", 30)
-}
-
-// TestLeaseTimesAreChangedNodeByNode raises the grace period on every node, then the lease, and lowers them again in
-// reverse order. No connection may be rejected along the way.
+// TestLeaseTimesAreChangedNodeByNode gives one node after another a lease that is longer than its neighbours' grace
+// period, and then the defaults again. No connection may be rejected along the way, and no start may be delayed.
 func TestLeaseTimesAreChangedNodeByNode(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	c.createNamed("u", "x", 30)
-	longer := []string{"--grace", "400ms"}
-	for _, settings := range [][]string{longer, {"--lease", "300ms", "--grace", "400ms"}, longer, nil} {
+	for _, settings := range [][]string{{"--lease", "1s", "--grace", "1200ms"}, nil} {
 		for i := range 3 {
 			c.stop(i)
 			c.relaunchWith(i, settings...)
 			c.await(i)
 			c.settle()
+			c.readNamed("u", "x", 30)
 		}
-		c.readNamed("u", "x", 30)
 	}
-	waited := 0
+
 	for _, name := range append(slices.Clone(c.plan.Names), "gateway") {
 		log, err := os.ReadFile(filepath.Join(c.plan.Dir, name+".log"))
 		succeed(t, err)
-		waited += strings.Count(string(log), "waiting for leases granted under a longer --grace to expire")
-		for _, bad := range []string{"handshake rejected", "granting no leases to a peer", "rejected this"} {
+		for _, bad := range []string{"handshake rejected", "granting no leases to a peer", "rejected this",
+			"waiting for leases granted under a longer --grace"} {
 			if at := strings.Index(string(log), bad); at >= 0 {
-				t.Errorf("%s logged a rejected connection: %.400s", name, log[max(0, at-100):])
+				t.Errorf("%s logged %q: %.400s", name, bad, log[max(0, at-100):])
 			}
 		}
-	}
-	if waited != 3 {
-		t.Errorf("the nodes waited for a longer grace period %d times, want 3 (once per node)", waited)
 	}
 }
