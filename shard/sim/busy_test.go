@@ -2,7 +2,8 @@ package sim
 
 import "tandem/shard"
 
-// planBusy changes the plan of some single-fault seeds, so that they test busy disks and CPUs (rules R29, R30).
+// planBusy changes the plan of some single-fault seeds, so that they test busy disks and CPUs, and reset
+// connections (rules R29, R30, R120).
 func planBusy(seed uint64, p plan) plan {
 	switch seed % 64 {
 	case 7, 39:
@@ -13,6 +14,8 @@ func planBusy(seed uint64, p plan) plan {
 		p.faults, p.length = []fault{saturated}, 3000*ms
 	case 47:
 		p.faults = []fault{twoPauses}
+	case 11:
+		p.faults = []fault{resetLinks}
 	case 55:
 		p.faults = []fault{slowData}
 	}

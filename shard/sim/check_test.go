@@ -46,7 +46,7 @@ func (w *simWorld) settled() string {
 		return w.constraintsSettled()
 	}
 	for _, op := range w.ops {
-		if op.respondedAt == 0 && !op.unindexed && w.now < op.invoked+w.plan.budget {
+		if op.respondedAt == 0 && !op.unindexed && w.now < op.invoked+op.paused+w.plan.budget {
 			return "some requests are still waiting for a response"
 		}
 	}
@@ -241,8 +241,8 @@ func (w *simWorld) checkResponse(op *simOp, states []map[string]shard.Record,
 		}
 		return at
 	}
-	if isViolation(op.reply.Result) && byRequest[op.change.Request] != 0 {
-		w.fail("shard %d: the write %+v is in the log, but got the result %d", op.shard, op.change, op.reply.Result)
+	if op.kind == opWrite && byRequest[op.change.Request] != 0 {
+		w.fail("R20: shard %d: the write %+v is in the log, but got the result %d", op.shard, op.change, op.reply.Result)
 	}
 	for at := op.floor; at <= op.ceil && at < uint64(len(states)); at++ {
 		if w.matchesState(op, states[at]) {

@@ -3,7 +3,9 @@ package sim
 import (
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
+	"tandem/shard/lag"
 	"tandem/shard/lease"
 	"tandem/shard/replica"
 	"tandem/shard/views"
@@ -50,9 +52,36 @@ func (w *simWorld) recordMoves(state *views.State) {
 	}
 }
 
-// serves reports whether a node would serve shard s now, or as soon as its process resumes.
+// serves reports whether a replica is ready, and has a lease if it needs one. That shows liveness, but not safety.
 func (w *simWorld) serves(n *simNode, s int) bool {
-	return n.up && replica.HasRole(n.replicas[s]) && replica.NotServing(n.replicas[s], w.clock(n)) == ""
+	r := n.replicas[s]
+	if !n.up || !replica.HasRole(r) {
+		return false
+	}
+
+	measured := r.Lag
+	r.Lag = lag.Lag{} // so that a lease which is only expected does not count
+	accepts := replica.NotAccepting(r, w.clock(n)) == ""
+	r.Lag = measured
+
+	return accepts
+}
+
+// servedAt returns the latest virtual time of which a replica may reveal what it has read, or 0 for none (rule R4).
+// For a node of the last release, that is the present while it has a lease.
+func (w *simWorld) servedAt(n *simNode, s int) int64 {
+	r := n.replicas[s]
+
+	switch {
+	case !n.up || !replica.HasRole(r) || replica.NotServing(r, 0, w.clock(n)) != "":
+		return 0
+	case shard.Alone(r.View) && !r.Repair.AckRequired:
+		return w.now
+	case w.trustsLeases() && n.maxVersion < capability.ConfirmedReads && w.serves(n, s):
+		return w.now
+	}
+
+	return n.clock.momentOf(r.Confirmed)
 }
 
 // intact reports whether a node certainly still has everything that it stored of shard s since it became a member.
@@ -83,8 +112,8 @@ func (w *simWorld) checkCutover(m *simMove) {
 
 	switch {
 	case w.newest().Views[m.shard] != m.view: // the view has changed, so the proposal cannot succeed
-	case w.serves(w.nodes[m.view.Backup], m.shard):
-		w.fail("R33: the cutover of shard %d was proposed while its backup had a lease", m.shard)
+	case w.servedAt(w.nodes[m.view.Backup], m.shard) == w.now:
+		w.fail("R33: the cutover of shard %d was proposed while its backup relied on a lease", m.shard)
 	case w.serves(leader, m.shard):
 		w.fail("R32: the cutover of shard %d was proposed while its leader was serving", m.shard)
 	case w.intact(learner, m.shard) && stored < assigned:
@@ -139,12 +168,17 @@ func (w *simWorld) checkDrop(n *simNode, r *replica.State) {
 	}
 }
 
-// checkServers checks that every replica that may serve shard s has all its acknowledged writes.
-func (w *simWorld) checkServers(s int) {
+// checkServers checks that each replica that has served since a request began has the writes acknowledged before.
+func (w *simWorld) checkServers(op *simOp) {
+	s := op.shard
 	for _, n := range w.nodes {
-		if w.serves(n, s) && w.intact(n, s) && n.replicas[s].Log.Submitted < w.acked[s] {
-			w.fail("node %d may serve shard %d with LSN %d, but LSN %d was acknowledged", n.number, s,
-				n.replicas[s].Log.Submitted, w.acked[s])
+		if !n.up || !w.intact(n, s) || n.replicas[s].Log.Submitted >= w.acked[s] {
+			continue
+		}
+
+		at, stored := w.servedAt(n, s), n.replicas[s].Log.Submitted
+		if at == w.now || at > op.invoked && stored < op.floor {
+			w.fail("node %d may serve shard %d with LSN %d, but LSN %d was acknowledged", n.number, s, stored, w.acked[s])
 		}
 	}
 }

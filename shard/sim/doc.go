@@ -11,17 +11,16 @@
 //
 // # Faults
 //
-// Each run draws a subset of fault kinds, so that no kind masks another: crashes with torn writes, pauses, mixed
-// versions, clock drift of up to 5%, full and one-way partitions, lost and duplicated messages, slow, full and corrupt
-// disks, and wiped or stale stores. Even seeds inject many faults, odd seeds one. Some runs aim at critical moments,
-// such as a barrier or a snapshot. One in 32 begins with a disaster and an operator's accept-loss, discard or recover;
-// the checks then forget the writes that the command gave up. TCP is not simulated.
+// Each run draws a subset of fault kinds, so that no kind masks another: crashes with torn writes, reboots, pauses,
+// mixed versions, full and one-way partitions, reset and refused connections, lost and duplicated messages, slow, full
+// and corrupt disks, and wiped or stale stores. Even seeds inject many faults, odd seeds one. Some runs aim at critical
+// moments, such as a barrier or a snapshot. One in 32 begins with a disaster and an operator's accept-loss, discard or
+// recover; the checks then forget the writes that the command gave up. TCP is not simulated.
 //
 // With the option upgrade, the nodes begin with the last release's protocol (upgrade_test.go). Without it, some runs
 // with many faults begin with the migration of an older cluster, half of them without one node (migration_test.go).
 //
 // A quarter of the runs with many faults also have a noisy neighbour, whose delays exceed a lease (noise_test.go).
-// A power loss can also be a reboot, which erases the request ids (reboot_test.go).
 //
 // The option slow makes all machines slow in one of nine ways, and adds one fault (slow_test.go). The option slowness
 // adds the same to the many faults of another mode (slowness_test.go).
@@ -30,13 +29,29 @@
 // follows the status's advice. recovery_check_test.go lists their further checks. lastcopy_test.go has scripts
 // of such faults that put a shard's best copy at risk.
 //
+// # Clocks
+//
+// In all runs, clocks drift by up to 5%, and half of the pauses stop the node's clock. In every mode, a quarter of the
+// runs have faulty clocks too, apart from those that only measure one fault's latency (clock_test.go). The clocks of
+// nodes and gateways then stand still, leap by up to an hour, or run at 0.01 to 100 times the speed. Machines are paused
+// with their clocks, also for longer than writes are remembered. Uptimes differ by years, and leases may outlast the
+// grace period.
+//
+// No check of safety allows for any of that. Those of latency and liveness do, until the faults end. A script that
+// waits in vain meanwhile skips to its end, where all checks apply.
+//
+// A node of the last release trusts its leases, and the checks treat it so. With the option upgrade, clocks therefore
+// only drift until the newest protocol is active. Such a node still runs the current code, with the cluster's clock.
+//
 // # Checks
 //
 //   - Each user's history is linearizable, and every count and page matches a state no older than any earlier response.
-//   - Each acknowledged write is in the log exactly once, and each shard, epoch and LSN has one view and one content.
+//   - Each acknowledged write is in the log exactly once, no other twice, and no rejected one at all. Each shard, epoch
+//     and LSN has one view and one content.
 //   - Each write leaves the fields, attributes and times that an independent model computes.
-//   - Either replica plus a witness's suffix has every served write, and no abandoned write can return. At most one
-//     leader serves, and a sealed witness stores, acks and promises nothing.
+//   - Either replica plus a witness's suffix has every served write, and no abandoned write can return. A sealed
+//     witness stores, acks and grants nothing.
+//   - No replica can reveal a read from after a later leader began to serve. No survey misses a decided view.
 //   - Each stored index has exactly the records of its users. The ranges of a field index that a query reads have a
 //     record of every user whom it selects.
 //   - Each consumer of the feed gets the committed log without a gap or a reservation, and has the shard's state at
@@ -44,10 +59,11 @@
 //   - While a constraint is verified, each value has at most one holder, whom its reservation names. Once all shards
 //     are walked, no user gains a value that another has. Each lookup and each conflict was true at some moment of its
 //     request.
-//   - A copy or a suffix is erased only if its shard was just served from two replicas that contain it. A node is
-//     removed only if every shard was just served, and with a copy only if it is silent.
-//   - Promises outlive a move, streams only advance, repairs come before moves, and no takeover is delayed or backup
-//     dropped needlessly. rules_test.go checks such rules directly, because clients would hardly see a violation.
+//   - A copy or a suffix is erased only if, after that became due, its shard was served from two replicas that contain
+//     it. A node is removed only if every shard was served after it was drained, and with a copy only if it is silent.
+//   - Promises to the last release outlive a move, streams only advance, repairs come before moves, and no takeover is
+//     delayed or backup dropped needlessly. rules_test.go checks such rules directly, because clients would hardly see
+//     a violation. A reset connection changes no leader.
 //   - No node publishes a cluster state whose version is too old for it. A majority suffices to raise that version.
 //   - After healing, the replicas are equal, the preferred leaders lead, and nothing is waiting. Every constraint is
 //     verified or dropped, and every free value can be taken.

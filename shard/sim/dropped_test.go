@@ -14,7 +14,7 @@ import (
 
 const (
 	questionEvery = 20 * ms
-	answerLife    = 50 * ms // see erasedWithin
+	answerLife    = 50 * ms // as for a replica, whose Limits.StallFor is shortened
 )
 
 // The counters that show whether the runs reach the cases of the rule.
@@ -33,10 +33,12 @@ type simDropped struct {
 	kind    replica.AsideKind
 	end     shard.Position
 	expires int64 // in virtual time
+	cramped int64 // until when its disk is short of room, in virtual time
+	dueAt   int64 // since when there has been a reason to erase it, on the node's clock
 	answer  replica.LeaderAnswer
-	process int // the one that has received the answer
+	process int // the one that knows dueAt and the answer
 
-	servedThen simService // the shard when that answer was given
+	servedThen, inSyncThen simService // the shard when that answer was given
 }
 
 // has reports whether a copy or its suffix has a write.
@@ -97,33 +99,44 @@ func (w *simWorld) askAbout(n, other *simNode, c *simDropped) {
 	r := other.replicas
 	partitioned := w.cut[n.number][other.number] || w.cut[other.number][n.number]
 	reachable := other.up && !other.paused && !partitioned
-	if !reachable || r[c.shard] == nil || c.kind == replica.Proof {
+	if !reachable || r[c.shard] == nil || r[c.shard].View.Leader != other.number || c.kind == replica.Proof {
 		return
 	}
 
-	w.noteService(other, r[c.shard], w.clock(other)) // an idle leader may take no step for a long time
-	verdict := replica.Judge(r[c.shard], c.end, w.clock(other))
-	answer := replica.LeaderAnswer{Verdict: verdict, From: other.number, Until: w.clock(n) + answerLife}
-	process, served := n.process, w.served[c.shard]
-	if verdict.Better > 0 {
+	process, asked, arrived := n.process, w.clock(n), w.clock(other)
+	judge := func() {
+		w.noteService(other, r[c.shard])
+		verdict := replica.Judge(r[c.shard], c.end, arrived, w.clock(other))
+		answer := replica.LeaderAnswer{Verdict: verdict, From: other.number, Asked: asked, Until: asked + answerLife}
+		served, inSync := w.served[c.shard], w.servedInSync[c.shard]
 		w.after(drawOne(w.erasures, ms, ms, ms, 10*answerLife), func() {
-			c.answer, c.process, c.servedThen = answer, process, served
+			if verdict.Better > 0 && c.process == process {
+				c.answer, c.servedThen, c.inSyncThen = answer, served, inSync
+			}
 		})
+	}
+	if c.dueAt > 0 || c.answer.Asked == 0 || w.erasures.IntN(8) == 0 { // few questions keep the run short
+		confirmed := &simCallback{receive: func(shard.Reply) { w.on(other, 1, judge) }}
+		w.step(other, &replica.Event{Kind: replica.ConfirmationAsked, Shard: c.shard, Caller: confirmed})
 	}
 }
 
 // pruneDropped erases a dropped copy if there is a reason to, and the rule allows it.
 func (w *simWorld) pruneDropped(n *simNode, c *simDropped) {
 	if c.process != n.process {
-		c.answer = replica.LeaderAnswer{}
+		c.answer, c.dueAt, c.process = replica.LeaderAnswer{}, 0, n.process
 	}
 	if isPurged := w.erasures.IntN(200) == 0; isPurged {
 		c.expires = w.now
 	}
+	if w.erasures.IntN(200) == 0 {
+		c.cramped = w.now + 4*questionEvery
+	}
 
-	stake := replica.DroppedStake(c.kind, c.answer, w.clock(n))
-	stake.Expired = w.now >= c.expires
-	stake.NoRoom = n.cramped || n.disk.full || w.erasures.IntN(200) == 0
+	expired, noRoom := w.now >= c.expires, n.cramped || n.disk.full || w.now < c.cramped
+	c.dueAt = shard.Since(c.dueAt, expired || noRoom, w.clock(n))
+	stake := replica.DroppedStake(c.kind, c.answer, c.dueAt, w.clock(n))
+	stake.Expired, stake.NoRoom = expired, noRoom
 
 	switch {
 	case shard.FateOf(stake) == shard.Erase:
@@ -138,16 +151,19 @@ func (w *simWorld) pruneDropped(n *simNode, c *simDropped) {
 	}
 }
 
-// checkDroppedErasure checks that a copy goes only if its shard was just served, with all acknowledged writes that the
-// copy has. Unless the disk is short, that must have been from two replicas in sync.
+// checkDroppedErasure checks that a copy goes only if its shard was served after that became due, with all acknowledged
+// writes that the copy has. Unless the disk is short, that must have been from two replicas in sync.
 func (w *simWorld) checkDroppedErasure(n *simNode, c *simDropped, short bool) {
 	w.counters[droppedErased]++
 	s := c.shard
-	lastServed := w.servedInSync[s].until
+	lastServed := c.inSyncThen.until
 	if short {
-		lastServed = w.served[s].until
+		lastServed = c.servedThen.until
 	}
-	if w.now > lastServed+erasedWithin+n.messageLag {
+	if w.clock(n) >= c.answer.Until {
+		w.fail("R74: node %d erases its dropped copy of shard %d without a current answer", n.number, s)
+	}
+	if lastServed < n.clock.momentOf(c.dueAt) {
 		w.fail("R74: node %d erases its dropped copy of shard %d, which was last served well enough at %d ms", n.number, s,
 			lastServed/ms)
 	}
@@ -177,8 +193,8 @@ func (w *simWorld) checkNoCopyIsStuck() {
 				continue
 			}
 
-			verdict := replica.Judge(leader.replicas[c.shard], c.end, w.clock(leader))
-			stake := replica.DroppedStake(c.kind, replica.LeaderAnswer{Verdict: verdict, Until: 1}, 0)
+			verdict := replica.Judge(leader.replicas[c.shard], c.end, 0, w.clock(leader))
+			stake := replica.DroppedStake(c.kind, replica.LeaderAnswer{Verdict: verdict, Asked: 1, Until: 2}, 0, 1)
 			stake.Expired = true
 			if !stake.Proof && shard.FateOf(stake) != shard.Erase {
 				w.fail("R74: node %d keeps its dropped copy of shard %d after the verdict %+v", n.number, c.shard, verdict)

@@ -21,6 +21,8 @@ const (
 	cutOneWay         fault = "one-way partition between two nodes"
 	cutGateway        fault = "partition between a gateway and a node"
 	breakLink         fault = "broken connection"
+	resetLinks        fault = "the connections to a node are reset"
+	falseRefusal      fault = "a node that runs refuses connections"
 	slowLink          fault = "slow network in one direction"
 	stall             fault = "disk stall"
 	fullDisk          fault = "full disk"
@@ -322,7 +324,7 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 			w.kill(m, w.delay(lasts))
 		}
 	case pause:
-		w.pause(n, lasts)
+		drawOne(w.clocks, w.pause, w.pauseMachine)(n, lasts)
 	case pauseAll:
 		for _, m := range w.nodes {
 			w.pause(m, 40*ms+w.delay(60*ms))
@@ -335,7 +337,7 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 	case awayStalls:
 		w.stallWhileAway(n, a)
 	case justTooLong:
-		w.pause(n, 95*ms+w.delay(60*ms))
+		drawOne(w.clocks, w.pause, w.pauseMachine)(n, 95*ms+w.delay(60*ms))
 	case isolate:
 		for _, m := range w.nodes {
 			w.cut[n.number][m.number], w.cut[m.number][n.number] = true, true
@@ -360,6 +362,10 @@ func (w *simWorld) inject(f fault, number, other int, when string) {
 				w.disconnect(s)
 			}
 		}
+	case resetLinks:
+		w.keepResetting(n)
+	case falseRefusal:
+		w.resetAll(n, true)
 	case slowLink:
 		w.slow[number][other] = 20*ms + w.delay(100*ms)
 		w.after(lasts, func() { w.slow[number][other] = 0 })

@@ -1,41 +1,54 @@
 package sim
 
 import (
+	"cmp"
+	"maps"
 	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/views"
-
-	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 )
 
 // This file checks every erasure and every removal of a node against rule R74, whether or not a loss follows. A broken
 // rule loses data only if further faults coincide, so the clients' responses would show few violations.
 
-// simService is the last time at which a shard's leader could serve, and its log then.
+// simService is the last time at which a shard's leader is known to have served, and its log since.
 type simService struct {
 	until   int64 // in virtual time
 	history []shard.Position
 	last    uint64
 }
 
-// noteService records whether a replica leads and serves. If its lease is late, it may still be expected.
-func (w *simWorld) noteService(n *simNode, r *replica.State, now int64) {
-	if r.View.Leader != n.number || replica.NotAccepting(r, now) != "" {
+// noteService records until when a replica has led and served.
+func (w *simWorld) noteService(n *simNode, r *replica.State) {
+	if r.View.Leader != n.number {
 		return
 	}
 
-	served := simService{until: w.now, history: r.Log.History, last: r.Log.Submitted}
-	w.served[r.Shard] = served
-	if r.View.InSync {
+	served := simService{until: w.servedAt(n, r.Shard), history: r.Log.History, last: r.Log.Submitted}
+	if served.until >= max(w.served[r.Shard].until, 1) {
+		w.served[r.Shard] = served
+	}
+	if served.until >= max(w.servedInSync[r.Shard].until, 1) && r.View.InSync {
 		w.servedInSync[r.Shard] = served
 	}
 }
 
-// checkErasure checks that a node erases data only if the shard was just served from two replicas that contain it.
-// A verified snapshot is the second of those; see also checkStaging and checkReadBack.
+// dueAt returns since when the erasure that an event causes has been due: since the question that the event answers.
+func (w *simWorld) dueAt(n *simNode, e *replica.Event) int64 {
+	if e.Kind != replica.ServingConfirmed {
+		return w.now
+	}
+
+	return n.clock.momentOf(e.Until - answerLife)
+}
+
+// checkErasure checks that a node erases data only if, since that became due, the shard was served from two replicas
+// that contain it. A verified snapshot is the second of those; see also checkStaging and checkReadBack.
 func (w *simWorld) checkErasure(n *simNode, e *replica.Event, before *replica.State, fx *replica.Effect) {
 	givesUp := fx.Kind == replica.Drop || fx.Kind == replica.Wipe || fx.Kind == replica.Swap
 	if !givesUp {
@@ -61,15 +74,17 @@ func (w *simWorld) checkErasure(n *simNode, e *replica.Event, before *replica.St
 	}
 
 	w.counters["giving up: a copy or a suffix is erased"]++
-	served := w.servedInSync[s]
+	served, _ := e.Caller.(simService)
 	if fx.Kind == replica.Swap {
 		served = simService{until: w.now, history: before.Backing.End.Snapshot.History, last: fx.LSN}
 	}
 
 	switch {
-	case w.now > served.until+erasedWithin:
+	case served.until < w.dueAt(n, e):
 		w.fail("R74: node %d erases its data of shard %d, which was last served in sync at %d ms", n.number, s,
 			served.until/ms)
+	case e.Kind == replica.ServingConfirmed && e.Now >= e.Until:
+		w.fail("R74: node %d erases its data of shard %d on a response that has expired by its own clock", n.number, s)
 	case !holds(served.history, served.last, end):
 		w.fail("R74: node %d erases its data of shard %d, although the leader's log lacks %v", n.number, s, end)
 	}
@@ -89,15 +104,26 @@ func (w *simWorld) count(situation string, reached bool) {
 	}
 }
 
-const (
-	erasedWithin  = 60 * ms   // the life of a leader's response, on a clock that is slow
-	removedWithin = 1100 * ms // a consent counts for Timing.Absent on its own node, and then on the Raft leader
-)
+// noteDrained records when a cluster state first shows a node as drained.
+func (w *simWorld) noteDrained(state *views.State) {
+	if _, seen := w.states[state.Index]; seen || state.Index < w.newest().Index {
+		return
+	}
+
+	drained := views.Drained(state)
+	maps.DeleteFunc(w.drainedAt, func(node int, _ int64) bool { return !slices.Contains(drained, node) })
+	for _, node := range drained {
+		w.drainedAt[node] = cmp.Or(w.drainedAt[node], w.now)
+	}
+}
 
 // consentOf returns a node's consent to a removal. A replica loop that hangs does not renew it.
 func (w *simWorld) consentOf(n *simNode) views.Consent {
 	state := &n.service.State
 	drained := views.Drained(state)
+	if !slices.Equal(drained, n.drained) {
+		n.drained, n.drainedAt = drained, w.clock(n)
+	}
 	if len(drained) == 0 || w.hangs(n) {
 		return n.consent
 	}
@@ -105,9 +131,11 @@ func (w *simWorld) consentOf(n *simNode) views.Consent {
 	now := w.clock(n)
 	n.consent = views.Consent{Index: state.Index, At: now}
 	for s, r := range n.replicas {
-		w.noteService(n, r, now) // a leader that is alone may take no step for a long time
-		if !replica.Consents(r, state.Views[s], slices.Contains(drained, n.number), now) {
+		w.noteService(n, r) // a leader that is alone may take no step for a long time
+		if !replica.Consents(r, state.Views[s], slices.Contains(drained, n.number), n.drainedAt, now) {
 			n.consent = views.Consent{}
+		} else if state.Views[s].Leader == n.number && w.served[s].until < n.clock.momentOf(n.drainedAt) {
+			w.fail("R110: node %d consents, although shard %d was last served at %d ms", n.number, s, w.served[s].until/ms)
 		}
 	}
 
@@ -147,21 +175,20 @@ func (w *simWorld) removalsIn(n *simNode, out []views.Effect) (nodes []int) {
 	return nodes
 }
 
-// checkRemoval checks a Raft leader's proposal to remove a node. Every shard must just have been served, and the node
-// must have no copy left, unless that leader has not heard from it for a long time.
+// checkRemoval checks a Raft leader's proposal to remove a node. Every shard must have been served since the node was
+// drained. The node must have no copy left, unless that leader has not heard from it for long, by its own clock.
 func (w *simWorld) checkRemoval(leader, n *simNode) {
 	w.counters["giving up: a node's removal is proposed"]++
-	limit := removedWithin + 2*leader.messageLag
 
 	for s, v := range leader.service.State.Views {
-		if w.now > w.served[s].until+limit && !w.serves(w.nodes[v.Leader], s) {
+		if max(w.served[s].until, w.servedAt(w.nodes[v.Leader], s)) < w.drainedAt[n.number] {
 			w.fail("R110: node %d is removed, although shard %d was last served at %d ms", n.number, s, w.served[s].until/ms)
 		}
 
 		isMember := n.member == memberOf(&leader.service.State, n.number)
 		switch {
 		case !isMember || n.disk.shards[s].last == 0:
-		case w.now < leader.heardAt[n.number]+goneAfter*9/10:
+		case w.clock(leader) < leader.heardAt[n.number]+goneAfter*9/10:
 			w.fail("R110: node %d responds, and is removed with its copy of shard %d", n.number, s)
 		default:
 			w.counters["giving up: a silent node is removed with a copy"]++
@@ -174,10 +201,10 @@ func (w *simWorld) askIfServing(n *simNode, s int, fx *replica.Effect) {
 	w.toBackup(n, fx.To, fx.Stream, replica.Event{Kind: replica.FetchAsked, Shard: s, Epoch: fx.Epoch, Until: fx.At})
 }
 
-// confirmServing passes the leader's response back.
+// confirmServing passes the leader's response back, with what the checks know of the shard at that moment.
 func (w *simWorld) confirmServing(s int, fx *replica.Effect) {
 	e := replica.Event{Kind: replica.ServingConfirmed, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN, Until: fx.At,
-		Snapshot: &replica.SnapshotPart{History: slices.Clone(fx.History)}}
+		Snapshot: &replica.SnapshotPart{History: slices.Clone(fx.History)}, Caller: w.servedInSync[s]}
 	w.toLeader(fx.Caller.(*simStream), e)
 }
 

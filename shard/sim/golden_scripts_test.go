@@ -24,30 +24,27 @@ var goldenScripts = map[string][]scene{
 			-run TestTraces -update`},
 		{text: `1. All is well. A write goes to the backup first: the leader hands it to its own disk when the backup
 			has stored it, and answers when its own disk has stored it, too (I1). Meanwhile leases are renewed:
-			each of the two asks with a ping, and promises with a pong. A lease runs for 100 ms from the sending
-			of the ping, the promise behind it for 120 ms from the answering (R3). So every lease has ended before
-			the promise that it rests on does.`,
+			each of the two asks with a ping, and grants with a pong. A lease runs for 100 ms from the sending
+			of the ping (R3). It only says for how long requests are worth accepting.`,
 			action: func(g *goldenTrace) { g.request(shard.Create, "ada") }, until: []string{"client", "answered"}},
-		{text: `2. db-0 is killed, which led the shard, and Raft, too. A broken connection proves nothing: db-0 may be
-			alive and hold a lease. db-1 has promised not to replace it, and keeps that promise. It answers that
-			it does not lead the shard, and the gateway goes on trying.`,
+		{text: `2. A get is not answered on a lease. The leader reads, urges a ping, and answers when the backup has
+			granted a lease for that ping. Then nobody had replaced it at the time of the read (R4).`,
+			action: func(g *goldenTrace) { g.request(0, "ada") }, until: []string{"client", "answered"}},
+		{text: `3. db-0 is killed, which led the shard, and Raft, too. A broken connection proves nothing: it may have
+			been reset. But db-0's machine refuses a new one, so db-1 proposes itself at once (R120). That is a
+			compare-and-set on the epoch: of two proposals only one can win (R6). From now on db-1 grants no lease
+			of the shard (R3), so db-0 could reveal nothing even if it were alive.`,
 			action: func(g *goldenTrace) { g.kill(0, 9000*ms); g.request(shard.Create, "bob") },
-			until:  []string{"db-1", "write asked", "not leader"}},
-		{text: `3. Raft's leader has been silent for more than 60 ms: db-1 stands for leader, and db-2 votes for it.
-			Each stores its vote before it tells of it. The state only gets the new leader's empty entry: the view
-			is what it was.`,
-			until: []string{"db-1", "MsgAppResp from db-2, stored up to 6"}},
-		{text: `4. db-1's last promise is 120 ms ago. No lease of db-0's can still run, and without one db-0 serves
-			nothing (R4). So db-1 proposes itself. That is a compare-and-set on the epoch: of two proposals only
-			one can win (R6). From now on db-1 promises no lease of the shard (R3). The entry just before is
-			unrelated: a checkpoint, which records how far a store has got (R93).`,
-			until: []string{"db-1", "propose"}},
+			until:  []string{"db-1", "propose"}},
+		{text: `4. For the same reason db-1 stands for leader of Raft at once, and db-2 votes for it. Each stores its
+			vote before it tells of it. Meanwhile db-1 answers that it does not lead the shard, and the gateway goes
+			on trying.`,
+			until: []string{"db-1", "elected"}},
 		{text: `5. The view service decides: two of three nodes have stored the proposal, so it is part of the state.`,
 			until: []string{"db-1", "replica 0", "view learnt"}},
 		{text: `6. db-1 leads alone. It has all that was ever acknowledged (I1), and its disk has all that it was
-			handed (R10). It is free from the time at which its last promise ran out. That has passed, so it
-			serves at once; alone it needs no lease (R5). The gateway's next try is sequenced in the new epoch,
-			and answered when this disk has stored it.`,
+			handed (R10). It serves at once; alone it needs no confirmation (R4). The gateway's next try is
+			sequenced in the new epoch, and answered when this disk has stored it.`,
 			until: []string{"client", "answered"}},
 		{text: `7. What was acknowledged in the old epoch is still there.`,
 			action: func(g *goldenTrace) { g.request(0, "ada") }, until: []string{"client", "answered"}},
@@ -58,13 +55,12 @@ var goldenScripts = map[string][]scene{
 			takeover.txt says how to read this. Of the view service only proposals and new states are written
 			here. Before this trace begins, ada was created with LSN 1 and is on both disks.`, mute: true,
 			action: func(g *goldenTrace) { g.request(shard.Create, "ada") }, until: []string{"client", "answered"}},
-		{text: `1. db-1, the backup, is killed. A leader takes a broken connection for silence and proposes itself
-			alone. Until that is decided, its disk gets nothing that the backup has not stored (I1). A write that
+		{text: `1. db-1, the backup, is killed. Its machine refuses a new connection, so the leader proposes itself
+			alone (R120). Until that is decided, its disk gets nothing that the backup has not stored (I1). A write that
 			it has sequenced stays pending all the while (I5).`, brief: true,
 			action: func(g *goldenTrace) { g.kill(1, 300*ms); g.request(shard.Create, "bob") },
 			until:  []string{"db-0", "replica 0", "view learnt"}},
-		{text: `2. db-0 leads alone. But it had promised db-1 not to act without it, so it waits until that promise
-			has run out (R5). Then what is pending goes to its disk without the backup; it keeps the epoch in
+		{text: `2. db-0 leads alone. So what is pending goes to its disk without the backup; it keeps the epoch in
 			which it was sequenced (R11). All tries of the gateway are one request: it is done once (R18), and
 			each try that was not refused is answered.`,
 			brief: true, until: []string{"client", "answered"}},
@@ -84,7 +80,7 @@ var goldenScripts = map[string][]scene{
 			nobody. A piece follows when the one before is stored, until db-1 lacks no more than one piece has, and
 			64 writes at most (R17).`, brief: true,
 			until: []string{"db-0", "peer stored", "LSN 21"}},
-		{text: `6. A backup that was away once is readmitted as soon as it has caught up and promises leases
+		{text: `6. A backup that was away once is readmitted as soon as it has caught up and grants leases
 			(R112). Then comes the barrier, in three steps whose order matters (R7). The first: the
 			leader sets the barrier ("ack required"). From now on it treats the backup as in sync: new writes wait for it,
 			and a lease is needed. For the view that it is about to propose may be in force before it hears of
@@ -97,7 +93,7 @@ var goldenScripts = map[string][]scene{
 			proposes it in sync. The new write takes the usual way, backup first, whatever becomes of the proposal.`,
 			brief: true,
 			until: []string{"client", "answered"}},
-		{text: `9. In sync again. db-1, too, asks for leases now and is promised them. From now on it may take over.`,
+		{text: `9. In sync again. db-1, too, asks for leases now and is granted them. From now on it may take over.`,
 			brief: true, until: []string{"db-1", "replica 0", "lease came"}},
 	},
 	"handover": {
@@ -118,19 +114,17 @@ var goldenScripts = map[string][]scene{
 			What is pending is finished. When nothing is pending any more, both disks have the same log.`, brief: true,
 			action: func(g *goldenTrace) { g.request(shard.Create, "cat") }, until: []string{"db-0", "notify (drained"}},
 		{text: `3. So the two can change places without a repair: db-0 proposes a view in which db-1 leads and it is
-			the backup itself, in sync. From proposing on it promises no lease of the shard (R3), nor asks for
+			the backup itself, in sync. From proposing on it grants no lease of the shard (R3), nor asks for
 			one. Its pings say that it is leaving, so that no leadership is handed to it.`, brief: true,
 			until: []string{"db-1", "replica 0", "view learnt"}},
 		{text: `4. db-1 leads, with db-0 in sync, and serves nothing without a lease from it (R4). It takes back the
 			request that it had passed on to db-0 (R21). db-0 leads nothing any more. It answers nothing from here
-			on, and then says good-bye: a ping with the number of the start after its own. So db-1 knows that no
-			promise to db-0 counts any more.`,
+			on, and then says good-bye: a ping with the number of the start after its own. So db-1 need not
+			wait for a timeout.`,
 			brief: true, until: []string{"db-1", "ping received", "leaving"}},
 		{text: `5. db-0 ends, and its connections break. It was Raft's leader, so that another is elected (left out
-			here). db-1 allows its backup 80 ms of silence, counted from when it learnt the view. Then it proposes
-			itself alone.`,
+			here). Its machine refuses a new connection, so db-1 proposes itself alone.`,
 			brief: true, until: []string{"db-1", "replica 0", "view learnt"}},
-		{text: `6. db-1 leads alone. By the good-bye it has been free since it heard of it, and does not wait for a
-			grace (R5). The write that was refused is done.`, brief: true, until: []string{"client", "answered"}},
+		{text: `6. db-1 leads alone. The write that was refused is done.`, brief: true, until: []string{"client", "answered"}},
 	},
 }

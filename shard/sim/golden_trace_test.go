@@ -68,6 +68,7 @@ func newGoldenTrace(t *testing.T) *goldenTrace {
 		plan: plan{layout: shard.Layout{Nodes: 3, Shards: 1}, gateways: 1, slow: []int64{ms, ms, ms}, late: ms,
 			stuck: ms, read: ms / 5, tables: 100_000 * ms, budget: latencyBudget, single: true}}
 	w.open()
+	w.clocks = rand.New(constantSource{})
 	return &goldenTrace{w: w, words: words, seen: map[string]bool{}}
 }
 
@@ -115,7 +116,7 @@ var times = regexp.MustCompile(`[0-9-]+\.[0-9]\b`)
 
 // observe prints a step of a state machine, unless it is routine and adds nothing new.
 func (g *goldenTrace) observe(n *simNode, part string, event, effects any) {
-	clock := func(at int64) string { return g.time(at-n.skew) + " ms" }
+	clock := func(at int64) string { return g.time(n.clock.momentOf(at)) + " ms" }
 	parts := []string{}
 	for list, i := reflect.ValueOf(effects), 0; i < list.Len(); i++ {
 		fx := list.Index(i).Interface()

@@ -96,7 +96,7 @@ func (w *simWorld) outlastOutage() {
 	w.until(w.now + healAfter)
 	w.await("a brief outage did not end", w.healthy)
 	if w.newest().Topology.Revision > 0 {
-		w.fail("R97: a brief outage has changed the topology")
+		w.stuck("R97: a brief outage has changed the topology")
 	}
 
 	first := w.drawMember()
@@ -134,7 +134,7 @@ func (w *simWorld) requireTwoDisks() {
 	for s, last := range w.newest().Views {
 		for epoch := range last.Epoch + 1 {
 			if v, seen := w.epochs[[2]uint64{uint64(s), epoch}]; seen && shard.Alone(v) {
-				w.fail("R96: shard %d was on one disk in the view %+v", s, v)
+				w.stuck("R96: shard %d was on one disk in the view %+v", s, v)
 			}
 		}
 	}

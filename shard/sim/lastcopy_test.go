@@ -186,7 +186,7 @@ func (w *simWorld) useWitness(backup *simNode) *simNode {
 // reads that.
 func (w *simWorld) pauseWhileAsking(n *simNode, s int) {
 	lasts := unattendedFor - 200*ms
-	if w.seed%1100 == 499 { // the response is still current, so the run needs the rare exemption unnoticedLoss
+	if w.seed%1100 == 499 { // the response is still current, so the copy goes
 		lasts = 5 * ms
 	}
 

@@ -12,6 +12,9 @@ func (w *simWorld) drawTiming(n *simNode) lease.Timing {
 	if w.plan.movable && !w.options.has(straggler) { // shorten the wait before handovers, which moves depend on
 		t.SteadyFor = 250 * ms
 	}
+	if w.plan.clocks.longLease {
+		t.Lease = 10 * t.Grace
+	}
 	if w.plan.unequal && !n.shortens && w.times.IntN(3) > 0 {
 		limit := []int64{300, 900}[w.times.IntN(2)]
 		t.Lease = (40 + w.times.Int64N(limit)) * ms
@@ -24,13 +27,13 @@ func (w *simWorld) drawTiming(n *simNode) lease.Timing {
 // grace period, it postpones the start and returns true.
 func (w *simWorld) waitsOut(n *simNode) bool {
 	n.timing = w.drawTiming(n)
-	wait, process := lease.WaitOut(n.disk.grace, n.timing.Grace), n.process
+	wait, process := lease.WaitOut(n.service.State.Version, n.disk.grace, n.timing.Grace), n.process
 	if wait == 0 {
 		n.disk.grace, n.shortens = n.timing.Grace, false
 		return false
 	}
 	w.counters["lease times: a start waits for the previous, longer grace period"]++
-	w.after(int64(float64(wait)/n.rate), func() {
+	w.after(int64(float64(wait)/n.clock.drift), func() {
 		if !n.up && n.process == process {
 			n.disk.grace = 0 // the previous grace period has ended
 			w.boot(n.number)
@@ -68,14 +71,13 @@ func (w *simWorld) partitionLongLease() {
 	}
 }
 
-// timingsCompatible reports whether the handshake accepts the lease times of two nodes as compatible. It always does if
-// the plan skips that check, as if the handshake did not carry the times.
+// timingsCompatible reports whether the handshake accepts the lease times of two nodes as compatible.
 func (w *simWorld) timingsCompatible(n, p *simNode) bool {
 	handshake := func(n *simNode) shard.Greeting {
 		return shard.Greeting{Role: shard.RoleNode, Name: string(rune('a' + n.number)), Names: []string{"a", "b", "c", "d",
 			"e", "f", "g", "h", "i"},
-			Lease: n.timing.Lease, Grace: n.timing.Grace}
+			Most: n.maxVersion, Lease: n.timing.Lease, Grace: n.timing.Grace}
 	}
 	mismatch, _ := shard.Fits(handshake(n), handshake(p), "")
-	return w.plan.skipTimingCheck || mismatch == ""
+	return mismatch == ""
 }

@@ -32,7 +32,6 @@ const (
 	leftoverOnWitness    rare = "a learner with a leftover copy is also the witness"
 	stepsAfterStall      rare = "a write of unique values is late after the takeover from a stalled disk"
 	manyWitnessedBatches rare = "many batches of writes end while a shard has a witness"
-	revealedByLateLease  rare = "only a lease that has expired reveals a new leader's writes"
 	emptiedSuffixOnDisk  rare = "an empty suffix is dropped while a slow disk still has the one before"
 	copyBeforeRecovery   rare = "a node has a stale copy from before a recovery"
 )
@@ -54,7 +53,6 @@ var rareRuns = map[rare]run{
 	leftoverOnWitness:    {options: withResize, seed: 18016201578294046},
 	stepsAfterStall:      {options: withUniqueArrays, seed: 67553994410557609},
 	manyWitnessedBatches: {options: withUniqueArrays, seed: 18014398509482020},
-	revealedByLateLease:  {options: withResize | withFeed | withIndex | withAttributes | withUnique, seed: 22519844418775746},
 	emptiedSuffixOnDisk:  {options: slow, seed: 76},
 	copyBeforeRecovery:   {options: withSlowness, seed: 18016197836290045},
 }

@@ -72,7 +72,7 @@ func (w *simWorld) readUser(n *simNode, fx *replica.Effect) {
 	within := int64(diskhealth.ReadWithin)
 	switch e.Kind {
 	case replica.WriteAsked:
-		within = e.Deadline - e.Now
+		within = e.Deadline - e.Ahead - e.Now
 	case replica.ReadDue:
 		within = 1 << 60
 	}

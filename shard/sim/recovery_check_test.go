@@ -145,7 +145,7 @@ func (w *simWorld) acceptedLosses() []shard.Proposal {
 }
 
 // checkRecoveryStep checks a replica's step.
-func (w *simWorld) checkRecoveryStep(n *simNode, before, r *replica.State, out []replica.Effect) {
+func (w *simWorld) checkRecoveryStep(n *simNode, e *replica.Event, before, r *replica.State, out []replica.Effect) {
 	s, k := r.Shard, &w.recovery.shards[r.Shard]
 	if k.announced != nil && r.View.Leader == n.number && w.serves(n, s) && !n.disk.shards[s].corrupt {
 		w.checkLoss(n, s)
@@ -161,8 +161,10 @@ func (w *simWorld) checkRecoveryStep(n *simNode, before, r *replica.State, out [
 		case fx.Aside && n.disk.shards[s].corrupt: // its log says nothing of what it has, and its files stay
 		case k.announced == nil && before.Log.Wiping == 0:
 			own, other := w.worthOf(n.number, s, nil), w.bestCopy(s, n.number)
-			if own.acks > other.acks && w.now <= k.struckAt+noticedWithin {
-				w.exempt(unnoticedLoss)
+			if due := w.dueAt(n, e); own.acks > other.acks && due <= k.struckAt+noticedWithin {
+				if k.struckAt < due { // a loss after the question breaks no promise
+					w.exempt(unnoticedLoss)
+				}
 				v := w.newest().Views[s]
 				bothCorrupt := w.nodes[v.Leader].disk.shards[s].corrupt && w.nodes[v.Backup].disk.shards[s].corrupt
 				w.countRare(corruptAsFormerGoes, bothCorrupt && !shard.HasRole(v, n.number))
@@ -231,7 +233,7 @@ func (w *simWorld) watchShards() {
 		able = able && !w.awaitsComparison(s, v)
 
 		k := &w.recovery.shards[s]
-		k.dueSince = shard.Since(k.dueSince, majority && able && !w.serves(w.nodes[v.Leader], s), w.now)
+		k.dueSince = shard.Since(k.dueSince, majority && able && !w.disturbed && !w.serves(w.nodes[v.Leader], s), w.now)
 		if k.dueSince > 0 && w.now > k.dueSince+serveWithin+w.slowTime() {
 			w.fail("shard %d is not served in the view %+v, although a majority and the nodes that it needs work", s, v)
 		}

@@ -153,6 +153,7 @@ func (w *simWorld) runRecovery() {
 
 // finishRecovery runs until the cluster is healthy, and checks its data.
 func (w *simWorld) finishRecovery() {
+	w.healClocks()
 	w.plan.think *= 4
 	w.awaitHealth()
 	w.loadEnded = true

@@ -148,14 +148,15 @@ func (w *simWorld) sendSnapshotChunk(n *simNode, peer int, r simRepair) {
 }
 
 // checkSnapshotWindow checks that a replica that has just accepted a snapshot or a suffix knows the request ids of the
-// recent acknowledged writes in it (rule R18). The clients' history alone rarely reveals a lost id: the replica would
+// acknowledged writes in it that have not expired by its clock (rule R18).
+// The clients' history alone rarely reveals a lost id: the replica would
 // have to become leader and receive a retry before the write's deadline.
 func (w *simWorld) checkSnapshotWindow(n *simNode, s int) {
 	log := &n.replicas[s].Log
 
 	for _, op := range w.ops {
 		acked := op.kind == opWrite && op.shard == s && op.respondedAt > 0 && !shard.IsRejection(op.reply.Result)
-		recent := w.now-op.invoked < shard.RememberFor/2
+		recent := w.reading(n) <= op.expiry
 		if w.writtenOff[s] != "" || !acked || !recent || op.former != nil || op.reply.Record.LSN > log.Submitted {
 			continue
 		}
@@ -165,8 +166,7 @@ func (w *simWorld) checkSnapshotWindow(n *simNode, s int) {
 			continue
 		}
 
-		at := shard.Position{Epoch: op.reply.Record.Epoch, LSN: op.reply.Record.LSN}
-		if !replica.Remembers(&log.Window, op.change.Request) && !w.isForgotten(s, at) {
+		if !replica.Remembers(&log.Window, op.change.Request) {
 			w.fail("node %d shard %d: the replica at LSN %d is missing the request id of LSN %d",
 				n.number, s, log.Submitted, op.reply.Record.LSN)
 		}

@@ -34,7 +34,7 @@ func planResize(seed uint64, p plan) plan {
 	p.slots = maxSimNodes
 	p.layout = shard.Layout{Nodes: 3 + rng.IntN(5)/3 + rng.IntN(5)/4, Shards: maxSimNodes}
 	p.slow = append(p.slow, slices.Repeat([]int64{2 * ms}, maxSimNodes)...)[:maxSimNodes]
-	p.unequal, p.skipTimingCheck, p.diverges, p.outage = false, false, false, 0
+	p.unequal, p.diverges, p.outage = false, false, 0
 	p.length = 2500 * ms
 	p.cancels = []int{0, 30, 90}[rng.IntN(3)]
 
@@ -323,7 +323,7 @@ func (w *simWorld) learnTopology(n *simNode, b views.State) {
 		lease.Assign(n.sessions, n.number, b.Views, &b.Topology, w.clock(n))
 		for peer := range w.nodes {
 			w.stepSession(n, peer, &lease.Event{Kind: lease.ViewsLearnt, Views: b.Views, Topology: b.Topology,
-				Store: memberOf(&b, peer)})
+				Version: b.Version, Store: memberOf(&b, peer)})
 		}
 	})
 }

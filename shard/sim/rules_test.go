@@ -32,7 +32,7 @@ func (w *simWorld) checkSessionRules(n *simNode, p *lease.Session, e *lease.Even
 	case fx.Kind == lease.TellView:
 		last := n.promises[fx.Shard]
 		binds := last.to != nil && last.to.process == last.process && !last.to.leaving // a restart or a goodbye ends it
-		if binds && fx.FreeFrom < last.at+p.Timing.Grace {
+		if binds && w.trustsLeases() && fx.FreeFrom < last.at+p.Timing.Grace {
 			w.fail("R36: node %d forgets its promise to node %d for shard %d", n.number, last.to.number, fx.Shard)
 		}
 		if !fx.Learning && shard.LearnerOf(&e.Topology, fx.Shard) == n.number {

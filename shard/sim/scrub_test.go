@@ -161,7 +161,7 @@ func (w *simWorld) diverge() {
 		w.counters["scrub: the only replica that knows of a difference prevents a rebuild"]++
 		return
 	case !disputed():
-		w.fail("the replicas of shard 0 differ, but no scrub reported it on both within 5 s")
+		w.late("the replicas of shard 0 differ, but no scrub reported it on both within 5 s")
 	}
 	w.counters["scrub: replicas differ"]++
 

@@ -99,7 +99,7 @@ func (w *simWorld) awaitTwoCopies() {
 				continue
 			}
 			if lackedAt = w.now; w.now > deadline {
-				w.fail("R97: %s, and shard %d gets no second replica: %s", w.plan.activity, s, w.resized())
+				w.stuck("R97: %s, and shard %d gets no second replica: %s", w.plan.activity, s, w.resized())
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func (w *simWorld) serveDuringReturn() {
 	w.until(w.now + latencyBudget)
 
 	if slices.ContainsFunc(during, func(op *simOp) bool { return op.respondedAt == 0 }) {
-		w.fail("R97: a request failed while a node got its share back")
+		w.late("R97: a request failed while a node got its share back")
 	}
 }
 
@@ -183,7 +183,7 @@ func (w *simWorld) returnEarly(n *simNode) {
 	w.until(w.now + sickTiming.Back/2)
 	for s, v := range w.newest().Views {
 		if shard.HasRole(before[s], n.number) && !shard.HasRole(v, n.number) {
-			w.fail("R97: node %d has lost its replica of shard %d, which was in sync", n.number, s)
+			w.late("R97: node %d has lost its replica of shard %d, which was in sync", n.number, s)
 		}
 	}
 }
@@ -203,6 +203,6 @@ func (w *simWorld) provokeHealing() {
 	w.await("the last node did not catch up", w.healthy)
 
 	if w.newest().Topology.Revision > 0 {
-		w.fail("R97: a healing began, although no node was worse than the others")
+		w.late("R97: a healing began, although no node was worse than the others")
 	}
 }

@@ -21,7 +21,7 @@ func copyDisk(d *simDisk) simDisk {
 	c := newSimDisk(d.layout, d.slow)
 	c.start, c.nonces, c.entries, c.marks, c.shards = d.start, d.nonces, maps.Clone(d.entries), maps.Clone(d.marks),
 		copyShards(d.shards)
-	c.doubtful = d.doubtful
+	c.doubtful, c.clock = d.doubtful, d.clock
 	for _, s := range c.shards {
 		s.wal = slices.Clone(s.wal)
 	}

@@ -142,9 +142,9 @@ func (w *simWorld) checkStanding() {
 
 	switch {
 	case kind == farAway && outOfSync:
-		w.fail("R112: a node that is %d ms away is out of sync", w.plan.slowness.by/ms)
+		w.late("R112: a node that is %d ms away is out of sync", w.plan.slowness.by/ms)
 	case kind == distant && leadsRaft && w.now > w.sickSince+2*settlesWithin:
-		w.fail("R112: a straggler still leads Raft (%s)", kind)
+		w.late("R112: a straggler still leads Raft (%s)", kind)
 	}
 }
 
@@ -187,7 +187,7 @@ func (w *simWorld) awaitCure() {
 	end := w.now + curedWithin
 	for w.failure == "" && slices.ContainsFunc(w.newest().Views, func(v shard.View) bool { return !v.InSync }) {
 		if w.until(w.now + 100*ms); w.now > end {
-			w.fail("R112: a backup is still out of sync long after its cure (%s)", w.plan.slowness.kind)
+			w.stuck("R112: a backup is still out of sync long after its cure (%s)", w.plan.slowness.kind)
 		}
 	}
 }

@@ -136,7 +136,7 @@ func (w *simWorld) askTooEarly(n *simNode) {
 	s := w.rng.IntN(w.plan.layout.Shards)
 	var refusal shard.Refusal
 	w.step(n, &replica.Event{Kind: replica.WriteAsked, Shard: s, Change: shard.Change{Op: shard.EraseUser, ID: "erased"},
-		Deadline: w.clock(n) + latencyBudget, Lookup: replica.Lookup{Began: w.clock(n)},
+		Deadline: w.reading(n) + latencyBudget, Lookup: replica.Lookup{Began: w.clock(n)},
 		Caller: &simCallback{receive: func(r shard.Reply) { refusal = r.Refusal }}})
 
 	switch {

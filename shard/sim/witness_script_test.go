@@ -69,7 +69,7 @@ func (w *simWorld) expect(limit int64, what string, holds func() bool) {
 	deadline := w.now + limit
 	w.when(func() bool { return holds() || w.now > deadline }, func() {
 		if !holds() {
-			w.fail("%s within %d ms", what, limit/ms)
+			w.late("%s within %d ms", what, limit/ms)
 		}
 	})
 }
@@ -153,7 +153,7 @@ func (w *simWorld) continueScript(v shard.View, p, q, k *simNode) {
 		part(p, k)
 		part(p, q)
 		w.bootNow(q)
-		w.when(func() bool { return w.ledgers[0].givenOut[v.Epoch] }, func() {
+		w.when(func() bool { return w.ledgers[0].givenOut[v.Epoch] > 0 }, func() {
 			w.after(w.delay(6*ms), func() {
 				w.pause(q, w.delay(500*ms))
 				if w.chance(50) {

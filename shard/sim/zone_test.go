@@ -45,7 +45,7 @@ func (w *simWorld) runZones() {
 func (w *simWorld) awaitPlacement() {
 	for end := w.now + 3*healthWithin; w.failure == "" && w.unhealthy() != ""; w.until(w.now + 25*ms) {
 		if w.now > end {
-			w.fail("the placement does not settle: %s; %s", w.unhealthy(), w.resized())
+			w.stuck("the placement does not settle: %s; %s", w.unhealthy(), w.resized())
 		}
 	}
 }
@@ -81,7 +81,7 @@ func (w *simWorld) loseZone(zone string) {
 	views := w.newest().Views
 	for s, v := range views {
 		if !served[s] {
-			w.fail("R91: shard %d is not served from two disks without zone %s of %v: %+v", s, zone, w.plan.zones, v)
+			w.late("R91: shard %d is not served from two disks without zone %s of %v: %+v", s, zone, w.plan.zones, v)
 		}
 		if shard.Witnessed(v) && w.plan.zones[v.Witness.Node] == w.plan.zones[v.Leader] {
 			w.fail("R92: shard %d has its witness in its leader's zone: %+v in %v", s, v, w.plan.zones)
