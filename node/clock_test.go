@@ -108,7 +108,8 @@ func TestANodeRefusesASurveyOfEarlierViews(t *testing.T) {
 			got := c.ask(&wire.Message{Kind: wire.Count, ID: 2, Set: set, Survey: revision})
 			return got.Kind == wire.Counts && len(got.Counts) == len(set)
 		})
-		if got := c.ask(&wire.Message{Kind: wire.Count, ID: 2, Set: set, Survey: revision - 1}); got.Code != wire.Outdated {
+		got := c.ask(&wire.Message{Kind: wire.Count, ID: 2, Set: set, Survey: revision - 1})
+		if got.Code != wire.Outdated {
 			t.Errorf("the shards %v: got %+v, want Outdated", set, got)
 		}
 	}

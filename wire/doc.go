@@ -83,20 +83,20 @@
 //
 // # Clocks
 //
-// The nodes share a clock, which never goes back but may stand still or leap. A node moves it forward to the clock in any
-// frame of another node, before it acts on that frame. A client learns it from welcome and pong, and gives each write the
-// readings between which it may start. A later write fails with overdue, and an earlier one with unavailable. No leader
-// executes two attempts of a write if all their periods lie within 10 s.
+// The nodes share a clock, which never goes back but may stand still or leap. A node moves it forward to the clock in
+// any frame of another node, before it acts on that frame. A client learns it from welcome and pong, and gives each
+// write the readings between which it may start. A later write fails with overdue, and an earlier one with unavailable.
+// No leader executes two attempts of a write if all their periods lie within 10 s.
 //
-// In version 11, only welcome and pong have a clock, and it belongs to the connection. It equals the node's uptime at the
-// handshake, and then advances with the cluster's.
+// In version 11, only welcome and pong have a clock, and it belongs to the connection. It equals the node's uptime at
+// the handshake, and then advances with the cluster's.
 //
 // # Surveys
 //
 // A replica responds to a read once the shard's other replica, or its witness, has answered a lease ping that was sent
-// after the read. A survey saves that round trip. The client sends counts with its revision of the views to enough nodes
-// to meet every majority; a count may have no shards. A node responds with the code outdated if it may know of later
-// views. If none does, the client may use the responses to all of that query's requests with the same survey.
+// after the read. A survey saves that round trip. The client sends counts with its revision of the views to enough
+// nodes to meet every majority; a count may have no shards. A node responds with the code outdated if it may know of
+// later views. If none does, the client may use the responses to all of that query's requests with the same survey.
 //
 // # Frame table
 //
@@ -255,7 +255,7 @@
 //	clock                   nanoseconds on the cluster's clock when the frame was sent; see Clocks
 //	uptime                  from version 12: likewise on the sender's boot-time clock
 //	earliest deadline       the first and last reading of clock at which a write may start; earliest is from version 12
-//	survey                  from version 12: the revision of the cluster frame plus the epochs of all views, or 0 for none
+//	survey                  from version 12: the cluster frame's revision plus the epochs of all views, or 0 for none
 //	urged                   from version 12: boolean; the ping is sent ahead of its time, because responses wait for it
 //	start                   the start number of the pinging process, which increases each time its store is started
 //	lease                   nanoseconds for which a granted lease lasts; the receiver ignores it

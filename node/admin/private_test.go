@@ -12,6 +12,7 @@ import (
 )
 
 func TestAnyConfirmationFencesEarlierViews(t *testing.T) {
+	type state = replica.State
 	const now = 1000
 	witness := func(until int64) *replica.WitnessStream {
 		return &replica.WitnessStream{Level: true, LeaseUntil: until}
@@ -19,18 +20,18 @@ func TestAnyConfirmationFencesEarlierViews(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		inSync bool
-		state  replica.State
+		state  state
 		want   bool
 	}{
-		"a current lease":                 {true, replica.State{Confirmed: 1, LeaseUntil: now + 1}, true},
-		"an expired lease":                {true, replica.State{Confirmed: 1, LeaseUntil: now - 1}, true},
-		"no lease yet":                    {true, replica.State{CompleteSince: now}, false},
-		"a restarted leader":              {true, replica.State{Confirmed: 1, LeaseUntil: now - 1, Restarted: true}, false},
-		"an expired lease of the witness": {false, replica.State{Confirmed: 1, Witness: witness(now - 1)}, true},
-		"no lease of the witness":         {false, replica.State{Witness: witness(0), LeaseUntil: now - 1}, false},
-		"a promise that has not ended":    {false, replica.State{Confirmed: 1, Witness: witness(now), FreeFrom: now + 1}, false},
-		"alone":                           {false, replica.State{FreeFrom: now}, true},
-		"alone, but only just":            {false, replica.State{FreeFrom: now + 1}, false},
+		"a current lease":             {true, state{Confirmed: 1, LeaseUntil: now + 1}, true},
+		"an expired lease":            {true, state{Confirmed: 1, LeaseUntil: now - 1}, true},
+		"no lease yet":                {true, state{CompleteSince: now}, false},
+		"a restarted leader":          {true, state{Confirmed: 1, LeaseUntil: now - 1, Restarted: true}, false},
+		"the witness's expired lease": {false, state{Confirmed: 1, Witness: witness(now - 1)}, true},
+		"no lease of the witness":     {false, state{Witness: witness(0), LeaseUntil: now - 1}, false},
+		"a promise in force":          {false, state{Confirmed: 1, Witness: witness(now), FreeFrom: now + 1}, false},
+		"alone":                       {false, state{FreeFrom: now}, true},
+		"alone, but only just":        {false, state{FreeFrom: now + 1}, false},
 	} {
 		r := c.state
 		r.Known, r.View = true, shard.View{Epoch: 1, Backup: 1, InSync: c.inSync}

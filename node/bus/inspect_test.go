@@ -37,7 +37,7 @@ func TestAVerdictWaitsForAConfirmation(t *testing.T) {
 				events[0].Caller.(chan shard.Reply) <- shard.Reply{}
 			case got := <-verdict:
 				if done = true; got.Better != c.want || asked != c.ask {
-					t.Errorf("%s: got %+v after %d requests, want %d better copies after %d", name, got, asked, c.want, c.ask)
+					t.Errorf("%s: got %+v after %d requests, want %d after %d", name, got, asked, c.want, c.ask)
 				}
 			}
 		}

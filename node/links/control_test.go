@@ -74,9 +74,9 @@ func TestOnlyARefusalAfterACloseIsReportedAsAnExit(t *testing.T) {
 		dials  []error
 		want   int
 	}{
-		"an exit":                   {true, []error{syscall.ECONNRESET, refused, refused}, 1},
-		"a reset":                   {true, []error{syscall.ECONNRESET, os.ErrDeadlineExceeded, syscall.EHOSTUNREACH}, 0},
-		"a refusal after a timeout": {false, []error{refused}, 0},
+		"an exit":         {true, []error{syscall.ECONNRESET, refused, refused}, 1},
+		"a reset":         {true, []error{syscall.ECONNRESET, os.ErrDeadlineExceeded, syscall.EHOSTUNREACH}, 0},
+		"after a timeout": {false, []error{refused}, 0},
 	} {
 		connections, leases := make(chan bus.PeerConnection, 9), make(chan bus.LeaseEvent, 9)
 		e := &endpoint{wiring: &Wiring{Connections: connections, Leases: leases}, other: 2, mayExit: c.closed}

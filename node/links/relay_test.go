@@ -56,8 +56,9 @@ func TestRelayForwardsRequest(t *testing.T) {
 	if m.Record.Epoch != 8 {
 		t.Errorf("relayed frame: got the epoch %d, want 8", m.Record.Epoch)
 	}
-	if sent.Stream != 1 || m.Kind != wire.Write || m.ID == 0 || m.Shard != 3 || m.Earliest != 900 || m.Deadline != 6000 ||
-		m.Request != request.Change.Request || !reflect.DeepEqual(peer.ChangeOf(m), request.Change) {
+	if sent.Stream != 1 || m.Kind != wire.Write || m.ID == 0 || m.Shard != 3 || m.Earliest != 900 ||
+		m.Deadline != 6000 || m.Request != request.Change.Request ||
+		!reflect.DeepEqual(peer.ChangeOf(m), request.Change) {
 		t.Fatalf("relayed frame: got %+v, want the same write with deadline 6000", sent)
 	}
 	// This response matches no request.

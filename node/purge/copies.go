@@ -23,7 +23,7 @@ const (
 type localCopy struct {
 	held   bool   // the replica may have data on disk; see holdsData
 	family uint32 // id of the column family, or 0
-	stamp  int64  // when the last snapshot arrived, in ns on the node's clock; 0 if none did, or if it is unreadable
+	stamp  int64  // when the last snapshot arrived, on the cluster's clock; 0 if none did, or if it is unreadable
 }
 
 // holdsData reports whether a replica may have data on disk: it has a role, stores writes as a witness, or has not been

@@ -32,7 +32,8 @@ func TestOnlyALaterConfirmationShowsThatAReplicaWasCurrent(t *testing.T) {
 		}
 	}()
 
-	if err := awaitCurrent(&bus.Replicas{Loops: []*bus.ReplicaLoop{loop}}); err != nil || inspections.Load() <= unconfirmed {
+	err := awaitCurrent(&bus.Replicas{Loops: []*bus.ReplicaLoop{loop}})
+	if err != nil || inspections.Load() <= unconfirmed {
 		t.Errorf("got %v after %d inspections, want it to wait for a new confirmation", err, inspections.Load())
 	}
 }

@@ -32,7 +32,8 @@ func pruneWith(t *testing.T, dir string, answer replica.LeaderAnswer, p AsidePru
 }
 
 func answerOf(better int, lostWrites bool, until int64) replica.LeaderAnswer {
-	return replica.LeaderAnswer{Verdict: replica.Verdict{Better: better, LostWrites: lostWrites}, Asked: askedAt, Until: until}
+	return replica.LeaderAnswer{Verdict: replica.Verdict{Better: better, LostWrites: lostWrites},
+		Asked: askedAt, Until: until}
 }
 
 func TestEveryReasonToEraseADroppedCopyNeedsAnAnswer(t *testing.T) {
@@ -91,7 +92,8 @@ func TestADroppedCopyWaitsForTheAnswerToALaterQuestion(t *testing.T) {
 	} {
 		answer := replica.LeaderAnswer{Verdict: replica.Verdict{Better: 2}, Asked: c.asked, Until: math.MaxInt64}
 		pruned := PruneAsideCopies(AsidePruning{Dir: dir, Known: known, KeepFor: 10, Shortfall: c.shortfall,
-			Answers: map[string]replica.LeaderAnswer{filepath.Join(dir, name): answer}, Clock: func() int64 { return c.now }})
+			Answers: map[string]replica.LeaderAnswer{filepath.Join(dir, name): answer},
+			Clock:   func() int64 { return c.now }})
 		if known = pruned.Kept; pruned.Err != nil || (len(pruned.Removed) == 1) != c.goes {
 			t.Fatalf("%s: got %+v, want it removed: %t", c.name, pruned, c.goes)
 		}

@@ -48,7 +48,8 @@ func TestTicksAreFrequentWhenSomethingCouldBecomeDue(t *testing.T) {
 	leader := func(v shard.View) Session { return sessionAt(0, v, 1000*ms) }
 	pong := Event{Kind: PongReceived, Store: 7, At: 1050 * ms, Claims: claimsIn(1)}
 	ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Claims: claimsIn(1)}
-	closed, _ := stepAll(leader(inSync), Event{Kind: PongReceived, Store: 7, At: 1050 * ms, Claims: claimsIn(1), Now: now},
+	closed, _ := stepAll(leader(inSync),
+		Event{Kind: PongReceived, Store: 7, At: 1050 * ms, Claims: claimsIn(1), Now: now},
 		Event{Kind: LinkBroken, Now: now})
 	backupFails := Event{Kind: NoticeGiven, Notice: shard.BackupTimedOut, Epoch: 1}
 

@@ -32,7 +32,8 @@ func TestNoSurveyVouchesForReplacedViews(t *testing.T) {
 			epoch := at.state.Views[proposer].Epoch + 1
 			n.propose(proposer, proposer, flip)
 			isApplied := func() bool {
-				return slices.ContainsFunc(n.nodes, func(o *serviceNode) bool { return o.state.Views[proposer].Epoch == epoch })
+				hasIt := func(o *serviceNode) bool { return o.state.Views[proposer].Epoch == epoch }
+				return slices.ContainsFunc(n.nodes, hasIt)
 			}
 			if !n.run(1*sec, isApplied) || 2*vouching(old) >= nodes {
 				t.Fatalf("%d nodes: %d vouch for the old views, applied = %t", nodes, vouching(old), isApplied())
