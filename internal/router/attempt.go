@@ -28,7 +28,8 @@ type attempt struct {
 	sent    int64 // when it was queued at a link
 	startBy int64 // the node must not start the attempt after this time
 
-	period shard.Period // of a write: the same on the cluster's clock; see periodAt
+	period     shard.Period // of a write: the same on the cluster's clock; see periodAt
+	isSurveyed bool         // of a get: the leader need not have it confirmed
 }
 
 // stepProgress tracks the attempts to deliver one request: an operation's Message, or the request of its current step.
@@ -39,6 +40,8 @@ type stepProgress struct {
 	sent   int                       // the number of attempts
 	byNode [shard.MaxNodes]nodeTally // covers all nodes, because the shard may move while the operation runs
 	open   []attempt                 // the attempts that a node may have started, or may still start
+
+	survey readSurvey // of a get's first attempt
 
 	uncertain bool    // a failed attempt may have executed the write
 	rejected  bool    // a node has rejected the write while another attempt was open
@@ -138,6 +141,8 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	if link != nil && op.request.Kind == wire.Write {
 		a.period = periodAt(link, w, a, op.open)
 	}
+	backup := linkToSurvey(p.views, op)
+	a.isSurveyed = backup != nil
 	op.open = append(op.open, a)
 	op.pending++
 	op.sent++
@@ -154,12 +159,12 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	if writesUser(op) {
 		r.conditions = &op.Conditions
 	}
-
-	select {
-	case link.requests <- r:
-	default:
-		w.replies <- reply{err: queueFullError(link.name), attempt: a, to: to}
+	if a.isSurveyed {
+		r.survey, r.epoch = shard.RevisionOf(p.views.Views, &p.views.Topology), op.retry.view.Epoch
+		op.pending++
+		enqueue(backup, request{survey: r.survey, reply: w.replies, to: replyTo{operation: i, step: op.step, isSurvey: true}})
 	}
+	enqueue(link, r)
 }
 
 // awaitsBackup reports whether a node's response must wait for the backup of a view.
@@ -183,7 +188,14 @@ func checkAttempts(op *Operation, i int, p *pass) failure {
 		}
 		return none
 	}
-	if !isForThisStep {
+	if isForThisStep && p.got.to.isSurvey {
+		op.survey.hasEnded, op.survey.hasVouched = true, p.got.err == nil
+	}
+	if !isForThisStep || p.got.to.isSurvey {
+		if op.survey.held.Message != nil {
+			settleSurvey(op, p.now)
+			return none
+		}
 		return checkTimeout(op, p)
 	}
 
@@ -193,7 +205,13 @@ func checkAttempts(op *Operation, i int, p *pass) failure {
 	var accepted bool
 	op.open, accepted = acceptReply(op.open, p.got, writesUser(op))
 	if accepted {
-		op.Outcome = Outcome{Message: p.got.message, TagSuffix: p.got.tagSuffix, node: node}
+		outcome := Outcome{Message: p.got.message, TagSuffix: p.got.tagSuffix, node: node}
+		if isConfirmed := !p.got.attempt.isSurveyed || outcome.Message.Touched > 1; isConfirmed {
+			op.Outcome = outcome
+		} else {
+			op.survey.held = outcome
+			settleSurvey(op, p.now)
+		}
 		return none
 	}
 

@@ -22,21 +22,33 @@ func publishOffset(link *Link, s *session, isConnected bool) {
 	}
 }
 
-// ClusterClock estimates the cluster's clock from the latest report of any node. It returns 0 if there has been none.
+// ClusterClock estimates the cluster's clock, or returns 0 if no node has reported it. Of the open connections, the
+// highest offset counts, because a node that was paused may be behind. Without any, the latest does.
 func ClusterClock(router *Router, now int64) int64 {
-	var latest *clockOffset
+	var best *clockOffset
 	for _, node := range router.Views.Load().Nodes {
 		for _, link := range node.Links {
-			if o := link.shared.Load(); o != nil && (latest == nil || o.at > latest.at) {
-				latest = o
+			if o := link.shared.Load(); o != nil && (best == nil || isBetter(o, best)) {
+				best = o
 			}
 		}
 	}
-	if latest == nil {
+	if best == nil {
 		return 0
 	}
 
-	return now + latest.by
+	return now + best.by
+}
+
+func isBetter(a, b *clockOffset) bool {
+	switch {
+	case a.isConnected != b.isConnected:
+		return a.isConnected
+	case a.isConnected:
+		return a.by > b.by
+	}
+
+	return a.at > b.at
 }
 
 // periodAt returns when a write's attempt may start on the cluster's clock. The first attempt of a write without a stamp

@@ -144,7 +144,7 @@ func queueFullError(node string) error {
 	return classified{errors.New("too many requests are queued for " + node), []error{errLink, errNotSent}}
 }
 
-// justConnectedError reports that a write was queued before its connection had told the cluster's clock.
+// justConnectedError reports that a request was queued before the handshake had told what it must carry.
 func justConnectedError(node string) error {
 	return classified{errors.New("the connection to " + node + " has only just opened"), []error{errLink, errNotSent}}
 }

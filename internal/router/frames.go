@@ -51,12 +51,7 @@ func sendFrames(router *Router, frames []NodeFrame) exchange {
 		if f.small {
 			link = node.Links[0]
 		}
-
-		select {
-		case link.requests <- r:
-		default:
-			r.reply <- reply{to: r.to, err: queueFullError(node.Name)}
-		}
+		enqueue(link, r)
 	}
 	return sent
 }

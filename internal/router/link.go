@@ -47,6 +47,8 @@ type request struct {
 	reply      chan reply         // must have buffer space for the reply, so that the link never blocks
 	attempt    attempt            // zero unless the request is a get or a write
 	to         replyTo            // tells the sender what the reply is for
+	survey     uint64             // for a get: see wire.Message. Without a message, the request is the survey of that revision
+	epoch      uint64             // for a get with a survey
 	progress   chan<- struct{}    // for a list: signaled for each partial response
 
 	// The link sets the following fields.
@@ -55,7 +57,10 @@ type request struct {
 }
 
 // replyTo identifies the operation of a Wave that sent a request, its step, and the node that the request went to.
-type replyTo struct{ operation, step, node int }
+type replyTo struct {
+	operation, step, node int
+	isSurvey              bool // the request is no attempt, but its survey of the backup
+}
 
 // reply is a node's response to a request, or the error that prevented a response.
 type reply struct {
@@ -87,9 +92,20 @@ func newLink(node string, tick time.Duration, viewReports chan<- viewReport) *Li
 	return link
 }
 
-// failRequest replies to a request with an error.
+// enqueue passes a request to a link, or fails it if the link's queue is full.
+func enqueue(link *Link, r request) {
+	select {
+	case link.requests <- r:
+	default:
+		r.reply <- reply{err: queueFullError(link.name), attempt: r.attempt, to: r.to}
+	}
+}
+
+// failRequest replies to a request with an error, unless it is the link's own.
 func failRequest(r *request, err error) {
-	r.reply <- reply{err: err, attempt: r.attempt, to: r.to}
+	if r.reply != nil {
+		r.reply <- reply{err: err, attempt: r.attempt, to: r.to}
+	}
 }
 
 // nudge makes each link check its connection, or dial, immediately.

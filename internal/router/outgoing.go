@@ -21,6 +21,7 @@ const (
 // outgoing tracks the requests that a session has sent.
 type outgoing struct {
 	pending   map[uint64]request // by frame id
+	surveys   []waitingSurvey    // oldest first
 	lastID    uint64             // the id of the latest frame
 	scratch   *wire.Message      // a copy of the message being encoded, because the original is read-only
 	heldFor   uint64             // the id of the frame whose response ends the current hold on requests; 0 for none
@@ -33,25 +34,44 @@ func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *req
 	now := host.Clock()
 	version := s.codec.Version()
 
-	for {
+	firstID, surveys := out.lastID+1, len(out.surveys)
+	hasGet := false
+
+	for more := true; more; more = len(frames) <= wire.PageBytes && pollRequest(link, r) {
 		m := r.message
 		switch {
+		case len(out.pending) >= maxPending:
+			failRequest(r, queueFullError(link.name))
+		case m == nil:
+			out.surveys = append(out.surveys, waitingSurvey{reply: r.reply, to: r.to, revision: r.survey, firstID: firstID})
 		case version < capability.ErasureFrames && m.Op == shard.EraseUser:
 			r.reply <- reply{message: withoutErasures(), attempt: r.attempt, to: r.to}
 		case version < capability.ErasureFrames && m.Kind == wire.Erasures: // so its cluster cannot have any
 			r.reply <- reply{message: &wire.Message{Kind: wire.Page}, attempt: r.attempt, to: r.to}
-		case version >= capability.ClusterClock && m.Kind == wire.Write && r.attempt.period == shard.Period{}:
+		case predatesConnection(r, version):
 			failRequest(r, justConnectedError(link.name))
-		case len(out.pending) >= maxPending:
-			failRequest(r, queueFullError(link.name))
 		default:
+			hasGet = hasGet || m.Kind == wire.Get
 			frames = s.codec.AppendFrame(frames, addPending(out, r, s, now))
 		}
-
-		if len(frames) > wire.PageBytes || !pollRequest(link, r) {
-			return frames
-		}
 	}
+
+	// The outcome of a write would decide the surveys too, but only after the disks.
+	if len(out.surveys) > surveys && !hasGet {
+		*r = request{message: &wire.Message{Kind: wire.Count}}
+		frames = s.codec.AppendFrame(frames, addPending(out, r, s, now))
+	}
+
+	return frames
+}
+
+// predatesConnection reports whether a request was made for a connection with another protocol version.
+func predatesConnection(r *request, version uint64) bool {
+	if version < capability.Surveys {
+		return r.message.Survey != 0
+	}
+
+	return r.message.Kind == wire.Write && r.attempt.period == shard.Period{}
 }
 
 // addPending assigns a frame id to a request and records it as pending. It returns the message to encode, which is
@@ -67,6 +87,9 @@ func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message 
 	m.Earliest, m.Deadline = r.attempt.period.Earliest, r.attempt.period.Deadline // only write frames carry these
 	if s.codec.Version() < capability.ClusterClock {
 		m.Deadline = r.attempt.startBy + s.clockOffset
+	}
+	if r.survey != 0 {
+		m.Survey, m.Epoch = r.survey, r.epoch
 	}
 	if r.conditions != nil {
 		m.Match = wireCondition(r.conditions.IfMatch, s.tagSuffix)

@@ -65,6 +65,9 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 		for _, r := range out.pending {
 			failRequest(&r, classified{fmt.Errorf("%s: %w", link.name, err), []error{errLink}})
 		}
+		for _, waiting := range out.surveys {
+			waiting.reply <- reply{err: errNotVouched, to: waiting.to}
+		}
 	}()
 
 	ticker := time.NewTicker(link.tick)
@@ -99,7 +102,7 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 			if router.Config.Paced {
 				pace = adjustPace(link, pace, out.pending, batch)
 			}
-			deliverResponses(link, out.pending, batch, &s)
+			deliverResponses(link, &out, batch, &s)
 			ping = len(s.pings) == 0 && slices.ContainsFunc(batch, isOverdue) // one of the clocks may have leapt
 
 		case response := <-link.State:
@@ -179,7 +182,8 @@ func writeFrames(conn net.Conn, frames []byte, timeout time.Duration) error {
 }
 
 // deliverResponses replies to the pending requests that a batch completes, and updates the session from any pongs.
-func deliverResponses(link *Link, pending map[uint64]request, batch []*wire.Message, s *session) {
+func deliverResponses(link *Link, out *outgoing, batch []*wire.Message, s *session) {
+	pending := out.pending
 	for _, m := range batch {
 		if m.Kind == wire.Pong {
 			s.clockOffset, s.uptimeOffset = m.Clock, m.Uptime // readLink has already converted the times to offsets
@@ -213,8 +217,11 @@ func deliverResponses(link *Link, pending map[uint64]request, batch []*wire.Mess
 		}
 
 		delete(pending, m.ID)
-		m.At = r.written
-		r.reply <- reply{message: m, tagSuffix: s.tagSuffix, attempt: r.attempt, to: r.to}
+		out.surveys = answerSurveys(out.surveys, &r, m)
+		if r.reply != nil {
+			m.At = r.written
+			r.reply <- reply{message: m, tagSuffix: s.tagSuffix, attempt: r.attempt, to: r.to}
+		}
 	}
 }
 

@@ -93,7 +93,7 @@ func NextWave(last *Wave, n int) *Wave {
 		return last
 	}
 
-	const repliesPerOperation = maxPendingAttempts + 1 // the end of a nested wave is announced by a reply too
+	const repliesPerOperation = maxPendingAttempts + 1 // a survey, or the end of a nested wave, has a reply too
 	return &Wave{
 		Operations: make([]Operation, n),
 		replies:    make(chan reply, n*repliesPerOperation),

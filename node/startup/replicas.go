@@ -97,7 +97,7 @@ func readReplica(wiring *bus.Wiring, s int) (r Replica, hasData bool, err error)
 	}
 
 	scan := store.OpenScan(wiring.DB, s)
-	meta, err := readMeta(&wiring.Node, scan, s)
+	meta, err := readMeta(wiring, scan, s)
 	r = meta.replica
 	hasData = meta.hasData
 	if err == nil {
@@ -132,7 +132,7 @@ type metadata struct {
 }
 
 // readMeta reads the keys of shard s up to and including the first one that is not metadata.
-func readMeta(node *bus.Node, scan store.Scan, s int) (m metadata, err error) {
+func readMeta(wiring *bus.Wiring, scan store.Scan, s int) (m metadata, err error) {
 	r := &m.replica
 
 	w := store.NewWalk(scan, []byte(store.FirstKey), []byte(store.EndOfKeys))
@@ -156,7 +156,7 @@ func readMeta(node *bus.Node, scan store.Scan, s int) (m metadata, err error) {
 			entries, stamp, err := store.ReadWindow(w.Value)
 			if err != nil {
 				m.malformed = append(m.malformed, err)
-			} else if mayBeRetried(node, stamp) {
+			} else if mayBeRetried(wiring, stamp) {
 				r.Window = append(r.Window, entries...)
 			}
 

@@ -29,14 +29,16 @@ func resumeClock(wiring *bus.Wiring) {
 	bus.HearClock(wiring.Cluster.Ahead, shard.ResumeClock(saved, uptime, time.Now().UnixNano()))
 }
 
-// mayBeRetried reports whether a write that was stored with some stamp must still be in the request-id window. Before
-// data format 11, stamps were on the boot-time clock.
-func mayBeRetried(node *bus.Node, stamp int64) bool {
+// mayBeRetried reports whether a write that was stored with some stamp must still be in the request-id window. A stamp
+// is a reading of the cluster's clock, and may be later than the saved one, so the clock hears it. Before data format 11,
+// stamps were on the boot-time clock.
+func mayBeRetried(wiring *bus.Wiring, stamp int64) bool {
 	if stamp < shard.ClockOrigin-shard.RememberFor {
 		return bus.InRequestWindow(stamp, host.Clock())
 	}
+	bus.HearClock(wiring.Cluster.Ahead, stamp)
 
-	return stamp > bus.ClusterClock(node)-shard.RememberFor
+	return stamp > bus.ClusterClock(&wiring.Node)-shard.RememberFor
 }
 
 // awaitPreviousGrace waits for the promises of the previous process to end, if it ran with a longer --grace. It then

@@ -11,17 +11,17 @@ import (
 
 // walSummary is what the loops need to know about the WAL's entries.
 type walSummary struct {
-	node        *bus.Node
+	wiring      *bus.Wiring
 	recent      [][]shard.Entry     // by shard: entries in the request-id window, oldest first
 	firstRecent uint64              // sequence number of the first batch with such an entry, or math.MaxUint64
 	points      [][]disk.IndexPoint // by shard: where its entries are in the WAL
 	unreadable  []error             // one for each batch that could not be decoded
 }
 
-func newWALSummary(node *bus.Node) walSummary {
-	shards := node.Layout.Shards
+func newWALSummary(wiring *bus.Wiring) walSummary {
+	shards := wiring.Layout.Shards
 
-	return walSummary{node: node, recent: make([][]shard.Entry, shards), firstRecent: math.MaxUint64,
+	return walSummary{wiring: wiring, recent: make([][]shard.Entry, shards), firstRecent: math.MaxUint64,
 		points: make([][]disk.IndexPoint, shards)}
 }
 
@@ -37,7 +37,7 @@ func summarizeBatch(summary walSummary, batch []byte) walSummary {
 			continue
 		}
 
-		if mayBeRetried(summary.node, p.Stamp) {
+		if mayBeRetried(summary.wiring, p.Stamp) {
 			summary.recent[p.Shard] = append(summary.recent[p.Shard], p.Entries...)
 			summary.firstRecent = min(summary.firstRecent, p.Sequence)
 		}

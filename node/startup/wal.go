@@ -23,7 +23,7 @@ type walContents struct {
 // readWAL reads the WAL, and checks how it ends and whether it matches RocksDB.
 func readWAL(wiring *bus.Wiring, shards []int) (walContents, error) {
 	dir := wiring.Config.Data
-	empty := newWALSummary(&wiring.Node)
+	empty := newWALSummary(wiring)
 	recovery, summary, err := store.RecoverLog(wiring.DB, dir, empty, summarizeBatch)
 	if err != nil {
 		return walContents{}, err

@@ -12,16 +12,23 @@ import (
 // confirmation needless (rule R119).
 func holdBack(r *State, e *Event, lsn uint64, reply shard.Reply) {
 	w := Waiting{LSN: lsn, ReadAt: e.Now, Until: e.Now + WaitFor + lag.Allow(r.Lag, 1, 2), Caller: e.Caller, Reply: reply}
-	w.Surveyed = isSurveyed(r, &e.Survey)
+	w.Surveyed = isSurveyed(r, e)
 	if !w.Surveyed && !isAlone(r) {
 		w.Reply.Touched = max(reply.Touched, bothReplicas)
 	}
 	r.Waiting = append(r.Waiting, w)
 }
 
-// isSurveyed reports whether a replica's view is at least as late as those that a query's survey finds current.
-func isSurveyed(r *State, s *Survey) bool {
-	return s.Revision != 0 && s.Known >= s.Revision && s.Epoch == r.View.Epoch
+// isSurveyed reports whether a request's survey covers this replica's view. A get surveys only the backup that its
+// client knows, so the client must have the same view.
+func isSurveyed(r *State, e *Event) bool {
+	s := &e.Survey
+	isCurrent := s.Revision != 0 && s.Known >= s.Revision && s.Epoch == r.View.Epoch
+	if e.Kind == GetAsked {
+		return isCurrent && r.View.InSync && e.Epoch == r.View.Epoch
+	}
+
+	return isCurrent
 }
 
 // committedLSN returns the LSN up to which a replica knows the log to be committed. A backup's own log may be ahead of
