@@ -60,9 +60,12 @@ func (r *simReport) add(w *simWorld) {
 	}
 }
 
-// isSelected reports whether a run fits -sim.fault.
+// isSelected reports whether a run fits -sim.fault and -sim.clocks.
 func isSelected(r run) bool {
 	p, _, _ := planOf(r)
+	if *simClocks && p.clocks.every == 0 {
+		return false
+	}
 
 	return *simFault == "" || p.single && p.faults[0] == fault(*simFault)
 }
@@ -153,6 +156,10 @@ func (r *simReport) exemptionLines() (used, common []string) {
 // limitExemptions fails the test if an exemption is common. The seeds must not have been chosen for their plans.
 func (r *simReport) limitExemptions(t *testing.T) {
 	t.Helper()
+	if *simClocks {
+		return
+	}
+
 	_, common := r.exemptionLines()
 	for _, line := range common {
 		t.Error("an exemption has become common: " + line)
