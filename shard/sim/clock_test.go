@@ -3,6 +3,7 @@ package sim
 import (
 	"math/rand/v2"
 	"slices"
+	"testing"
 
 	"tandem/shard"
 )
@@ -311,6 +312,8 @@ func (w *simWorld) windowAtStart(n *simNode, s int) []shard.Entry {
 	return slices.DeleteFunc(n.disk.shards[s].window(), func(e shard.Entry) bool {
 		write := shardRequest{s, e.Request}
 		stamp, known := n.stamps[write]
+		w.hear(n, stamp) // it may be later than the saved reading
+
 		expired := known && stamp <= w.reading(n)-shard.RememberFor
 		if expired {
 			w.counters["clocks: a start does not reload a request id"]++
@@ -324,4 +327,19 @@ func (w *simWorld) windowAtStart(n *simNode, s int) []shard.Entry {
 // isForgotten reports whether some node has started without a write of shard s in its window.
 func (w *simWorld) isForgotten(s int, at shard.Position) bool {
 	return w.unloaded[shardRequest{s, w.written[[3]uint64{uint64(s), at.Epoch, at.LSN}].Request}]
+}
+
+func TestSimClocks(t *testing.T) {
+	report := newReport()
+	for r := (run{product, 0}); report.runs < 6; r.seed += 2 {
+		if p, _, _ := planOf(r); p.clocks.every > 0 && (p.clocks.outsleeps || report.runs < 5) {
+			report.runSeeds(r, 1, 1)
+		}
+	}
+	report.runSeeds(run{withResize, 1}, 1, 1).log(t)
+
+	for _, f := range append(clockFaults, longPause) {
+		report.require(t, "clocks: ", string(f))
+	}
+	report.require(t, "survey: ", "is refused", "succeeds during a resize", "spares a get its confirmation")
 }

@@ -39,7 +39,7 @@ const (
 // Shards that are exempt from some checks.
 const (
 	strandedBackup exemption = "no repair: the backup's new store must wait for an operator"
-	highBase       exemption = "no takeover: a rebooted leader cannot give the witness what its backup lacks"
+	highBase       exemption = "no takeover: a restarted leader cannot give the witness what its backup lacks"
 	silentLoss     exemption = "no check of the disks: one has silently lost writes"
 	acceptedLoss   exemption = "no earlier history: an operator has accepted a loss"
 	unnoticedLoss  exemption = "no R74: the better copy has only just been destroyed"

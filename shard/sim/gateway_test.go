@@ -16,19 +16,37 @@ const sampleEvery = 50 * ms
 
 // sampleClocks keeps a gateway's offsets current.
 func (w *simWorld) sampleClocks(g *simGateway) {
+	var latest int64
 	for _, n := range w.nodes {
-		w.sampleClock(g, n)
+		if w.sampleClock(g, n) {
+			latest = g.offsets[n.number]
+		}
+	}
+
+	// A real gateway soon closes a silent connection. This one keeps using it, so its offset must not run ahead.
+	for _, n := range w.nodes {
+		if latest != 0 && !w.reaches(g, n) {
+			g.offsets[n.number] = min(g.offsets[n.number], latest)
+		}
 	}
 	w.after(sampleEvery, func() { w.sampleClocks(g) })
 }
 
-// sampleClock records what a pong of n would show, if one can arrive. Its transit makes the offset too small.
-func (w *simWorld) sampleClock(g *simGateway, n *simNode) {
+// reaches reports whether a gateway and a node can exchange frames.
+func (w *simWorld) reaches(g *simGateway, n *simNode) bool {
 	place := len(w.nodes) + g.number
-	reachable := n.up && !n.paused && !w.cut[place][n.number] && !w.cut[n.number][place]
-	if reachable && g.number >= 0 && g.pausedAt == 0 {
+
+	return g.pausedAt == 0 && n.up && !n.paused && !w.cut[place][n.number] && !w.cut[n.number][place]
+}
+
+// sampleClock records what a pong of n shows, and reports whether one arrives. Its transit makes the offset too small.
+func (w *simWorld) sampleClock(g *simGateway, n *simNode) bool {
+	arrives := g.number >= 0 && w.reaches(g, n)
+	if arrives {
 		g.offsets[n.number] = w.reading(n) - g.clock.at(w.now) - w.clocks.Int64N(ms)
 	}
+
+	return arrives
 }
 
 // estimate returns the cluster's clock as a gateway expects it at n. A node's own jobs use its reading.
@@ -110,11 +128,11 @@ func (w *simWorld) atGateway(t *simAttempt, d int64, run func()) {
 	})
 }
 
-// survey asks enough nodes to vouch for the gateway's views, for half of the counts and lists. Their later attempts do
-// without, so the replica then asks its partner.
+// survey asks nodes to vouch for the gateway's views, for half of the reads: the backup for a get, and half of the
+// nodes for a count or a list. Later attempts do without, so the replica then asks its partner.
 func (w *simWorld) survey(t *simAttempt) {
 	op, g := t.op, t.gate
-	if op.kind < opCount || op.filter.Fields != 0 || op.change.Request[1]%2 == 0 || op.attempts > 2 {
+	if op.kind == opWrite || op.filter.Fields != 0 || op.change.Request[1]%2 == 0 || op.attempts > 2 {
 		return
 	}
 
@@ -122,9 +140,16 @@ func (w *simWorld) survey(t *simAttempt) {
 	if g.topology.Revision == 0 {
 		slots = slices.Repeat([]shard.Slot{{Status: shard.SlotActive}}, w.plan.layout.Nodes)
 	}
-	usable := ^(uint64(1) << w.clocks.IntN(len(slots)))
-	asked := shard.SurveyedNodes(1<<t.node, usable, slots)
-	isOld := func(n *simNode) bool { return asked>>n.number&1 == 1 && n.maxVersion < capability.Surveys }
+
+	var asked uint64
+	switch v := g.views[op.shard]; {
+	case op.kind != opGet:
+		usable := ^(uint64(1) << w.clocks.IntN(len(slots)))
+		asked = shard.SurveyedNodes(1<<t.node, usable, slots)
+	case op.attempts == 1 && v.InSync && v.Leader == t.node && g.number >= 0:
+		asked, t.epoch = 1<<v.Backup, v.Epoch
+	}
+	isOld := func(n *simNode) bool { return (asked|1<<t.node)>>n.number&1 == 1 && n.maxVersion < capability.Surveys }
 	if asked == 0 || slices.ContainsFunc(w.nodes, isOld) {
 		return
 	}
@@ -144,7 +169,8 @@ func (w *simWorld) askToVouch(t *simAttempt, n *simNode) {
 		switch {
 		case !vouches && !t.done:
 			w.counters["survey: is refused"]++
-			w.retry(t, 5*ms)
+			t.done = true
+			w.after(w.delay(ms), func() { w.attempt(t.op, t.gate, t.node) })
 		case vouches:
 			if t.unvouched--; t.unvouched == 0 && t.held != nil {
 				t.held()
@@ -166,6 +192,11 @@ func (w *simWorld) askToVouch(t *simAttempt, n *simNode) {
 
 // checkSurvey checks that when a request began, no node had applied later views than its survey has found current.
 func (w *simWorld) checkSurvey(t *simAttempt) {
+	if t.op.kind == opGet { // it asks too few nodes for that
+		w.count("survey: spares a get its confirmation", t.unvouched == 0)
+		return
+	}
+
 	w.counters["survey: succeeds"]++
 	w.count("survey: succeeds during a resize", t.gate.topology.Operation.Kind != shard.NoOperation)
 	if t.revision < t.latest {
