@@ -37,10 +37,9 @@
 //	  |           |  store (apply), synced       |
 //	  | <- done   |                              |
 //
-// While the backup is in sync, each replica serves only under a lease from the other, which is a promise not to replace
-// it. When the leases lapse, either may propose to lead without the other, and the first proposal wins. The winner
-// serves once its own promises have expired. A replica that returns is repaired until it has every write, and is
-// readmitted by another view.
+// While the backup is in sync, the replicas grant each other leases, and a read waits until the other replica has shown
+// that it has not taken over. When the leases lapse, either may propose to lead without the other, and the first
+// proposal wins. A replica that returns is repaired until it has every write, and is readmitted by another view.
 //
 // Meanwhile a third node, the witness, stores new writes and grants leases in the backup's place. If the leader fails
 // too, the backup completes its log from the witness and takes over. A leader with neither a backup nor a witness is
@@ -51,8 +50,8 @@
 // restored to an older state is detected because its start number is outdated, or because it is missing writes.
 //
 // To add, drain or replace a node, Plan gives each shard a target pair; Reorder does so to suit the zones, and Healed
-// to do without a dead node. Replicas then move one at a time. The leader fills a third replica, the learner, lets the
-// backup's lease expire, drains its writes, and proposes the cutover: a view with the learner as its backup.
+// to do without a dead node. Replicas then move one at a time. The leader fills a third replica, the learner, stops
+// granting leases, drains its writes, and proposes the cutover: a view with the learner as its backup.
 //
 // # Invariants
 //

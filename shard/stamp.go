@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// A stamp names a moment in a way that every gateway of a cluster understands, without a wall clock (rule R83). Its text
-// is the URL-safe base64 of a list of readings. Each has 4 bytes for the id of a clock and 8 for its time in ns, both
-// big-endian.
+// A stamp names a moment in a way that every gateway of a cluster understands, without a wall clock (rule R83). Its
+// text is the URL-safe base64 of a list of readings. Each has 4 bytes for the id of a clock and 8 for its time in ns,
+// both big-endian.
 //
 // The last reading is of the cluster's clock, and fixes when a write expires. The others are of the boot-time clocks of
 // a gateway and of some nodes. They let a gateway reject an old stamp by itself, also beside the last release.

@@ -162,7 +162,8 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	if a.isSurveyed {
 		r.survey, r.epoch = shard.RevisionOf(p.views.Views, &p.views.Topology), op.retry.view.Epoch
 		op.pending++
-		enqueue(backup, request{survey: r.survey, reply: w.replies, to: replyTo{operation: i, step: op.step, isSurvey: true}})
+		to.isSurvey = true
+		enqueue(backup, request{survey: r.survey, reply: w.replies, to: to})
 	}
 	enqueue(link, r)
 }

@@ -95,10 +95,11 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 		}
 
 		// Ask the nodes. An invalid response precedes any frame that has failed, so it counts as the first failure.
-		result.survey = withoutSurvey(set, cover)
+		var surveyed uint64
 		if surveysLeft > 0 {
-			result.survey = planSurvey(set, cover, excluded)
+			surveyed = shard.SurveyedNodes(maskOf(cover), usableNodes(set, excluded), set.Topology.Slots)
 		}
+		result.survey = newSurvey(set, cover, surveyed)
 		frames := planCount(views, cover, toCount, excluded.split, filter, result.survey.revision)
 		frames = append(frames, surveyFrames(result.survey, maskOf(cover))...)
 		responses, failed, err := awaitAll(router, sendFrames(router, frames), deadline, cancel)
@@ -115,7 +116,8 @@ func CountAll(router *Router, filter shard.Filter, excluded Exclusions, turn int
 
 		// Prepare the next round, which avoids the replica that has failed.
 		router.metrics.Retried(string(RetryCover))
-		if isSurveyRefused(frames[failed], err) {
+		isRefused := frames[failed].isSurvey && !errors.Is(err, errLink)
+		if isRefused || errors.Is(err, errOutdated) { // that says nothing about the node's replicas
 			surveysLeft--
 			cause = err
 			host.Await(set.Changed, surveyPause)
@@ -190,7 +192,7 @@ func addCounts(set *ViewSet, result *ShardCounts, frames []NodeFrame, responses 
 	for i, response := range responses {
 		node := frames[i].node
 		shards := frames[i].message.Set
-		if len(shards) == 0 { // it was only a survey
+		if frames[i].isSurvey {
 			continue
 		}
 		if response.Kind != kind || len(response.Counts) != len(shards) {

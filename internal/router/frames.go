@@ -10,9 +10,10 @@ import (
 
 // NodeFrame is one node's part of a count, a list, a search or a read of the change feed.
 type NodeFrame struct {
-	node    int
-	message *wire.Message
-	small   bool // the frame belongs to a lookup by email, and its response is small
+	node     int
+	message  *wire.Message
+	small    bool // the frame belongs to a lookup by email, and its response is small
+	isSurvey bool // the frame is a count of no shards
 
 	// roles is the leader and backup that all the frame's shards have in common. It is set only for a node that gets a
 	// separate frame for each such pair (see Exclusions.split).
@@ -51,7 +52,12 @@ func sendFrames(router *Router, frames []NodeFrame) exchange {
 		if f.small {
 			link = node.Links[0]
 		}
-		enqueue(link, r)
+
+		select {
+		case link.requests <- r:
+		default:
+			r.reply <- reply{to: r.to, err: queueFullError(node.Name)}
+		}
 	}
 	return sent
 }

@@ -47,7 +47,7 @@ type request struct {
 	reply      chan reply         // must have buffer space for the reply, so that the link never blocks
 	attempt    attempt            // zero unless the request is a get or a write
 	to         replyTo            // tells the sender what the reply is for
-	survey     uint64             // for a get: see wire.Message. Without a message, the request is the survey of that revision
+	survey     uint64             // for a get, or without a message for its survey: the revision
 	epoch      uint64             // for a get with a survey
 	progress   chan<- struct{}    // for a list: signaled for each partial response
 

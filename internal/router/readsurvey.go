@@ -9,9 +9,9 @@ import (
 	"tandem/wire"
 )
 
-// A leader that has its backup confirm a read makes the two round trips follow each other. So the first attempt of a get
-// surveys the backup itself, in parallel (rule R119). Any outcome tells the revision of its sender's views, so a busy
-// link needs no frame for that. If the survey fails, the next attempt leaves the confirmation to the leader.
+// A leader that has its backup confirm a read makes the two round trips follow each other. So the first attempt of a
+// get surveys the backup itself, in parallel (rule R119). Any outcome tells the revision of its sender's views, so a
+// busy link needs no frame for that. If the survey fails, the next attempt leaves the confirmation to the leader.
 
 var errNotVouched = errors.New("the backup replica may know of a later view")
 
@@ -45,8 +45,8 @@ func linkToSurvey(set *ViewSet, op *Operation) *Link {
 	return backup.Links[0]
 }
 
-// settleSurvey makes the leader's held response the outcome, once the backup has vouched for it. If it will not, or not in
-// time, the get is sent again at once.
+// settleSurvey makes the leader's held response the outcome, once the backup has vouched for it. If it will not, or
+// not in time, the get is sent again at once.
 func settleSurvey(op *Operation, now int64) {
 	switch s := &op.survey; {
 	case s.hasVouched:
@@ -56,7 +56,9 @@ func settleSurvey(op *Operation, now int64) {
 		s.held = Outcome{}
 	case s.hasEnded || now >= op.retry.due:
 		s.held = Outcome{}
-		op.retry.waiting, op.retry.due, op.retry.last = false, now, outdated
+		op.retry.waiting = false
+		op.retry.due = now
+		op.retry.last = outdated
 	}
 }
 

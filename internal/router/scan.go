@@ -47,7 +47,7 @@ func readScan(router *Router, j *Job) error {
 	}
 
 	// Choose a node for each shard. A count finds the nodes that work. A cheap search by indexes is as quick to show a
-	// failure, so it counts only after one, or to avoid a straggler. Otherwise its survey goes out with its first frames.
+	// failure, so it counts only after one, or to avoid a straggler. Otherwise its first frames take the survey along.
 	set := router.Views.Load()
 	nodes, err := shard.Cover(router.Layout, set.Views, j.excluded.unresponsive, j.excluded.rejected, j.turn)
 	isQuick := usesIndexes && !isFullScan
@@ -55,7 +55,8 @@ func readScan(router *Router, j *Job) error {
 	var surveyed survey
 	var unsent []NodeFrame
 	if isQuick && !hasFailed && Stragglers(set) == 0 {
-		surveyed = planSurvey(set, nodes, j.excluded)
+		enough := shard.SurveyedNodes(maskOf(nodes), usableNodes(set, j.excluded), set.Topology.Slots)
+		surveyed = newSurvey(set, nodes, enough)
 		unsent = surveyFrames(surveyed, 0)
 	} else {
 		counts, err := CountAll(router, shard.Filter{}, j.excluded, j.turn, exchangeEnd(j, exchangeTimeout), j.Cancel)

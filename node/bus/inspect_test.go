@@ -24,7 +24,11 @@ func TestAVerdictWaitsForAConfirmation(t *testing.T) {
 		replicas := &Replicas{Loops: []*ReplicaLoop{loop}, ByShard: []*ReplicaLoop{loop}}
 		r := replica.State{Known: true, View: shard.View{Epoch: 1, Leader: c.leader, Backup: 1 - c.leader, InSync: true},
 			LeaseUntil: math.MaxInt64, Confirmed: host.Clock()}
-		go func() { verdict <- JudgeCopy(replicas, 0, shard.Position{}) }()
+		go func() {
+			asked := host.Clock()
+			info := InspectConfirmed(replicas, 0)
+			verdict <- replica.Judge(&info.State, shard.Position{}, asked, info.Now)
+		}()
 
 		for asked, done := 0, false; !done; {
 			select {

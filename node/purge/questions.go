@@ -97,7 +97,8 @@ func ask(wiring *bus.Wiring, node int, slot shard.Slot, copies []store.AsideCopy
 			command := fmt.Sprintf("JUDGE %d %d %d", c.Shard, c.End.Epoch, c.End.LSN)
 			queries = append(queries, bus.PeerQuery{Command: command, Response: &verdicts[i]})
 		case c.Shard < wiring.Layout.Shards: // the directory may once have been another cluster's
-			verdicts[i] = bus.JudgeCopy(&wiring.Replicas, c.Shard, c.End)
+			info := bus.InspectConfirmed(&wiring.Replicas, c.Shard)
+			verdicts[i] = replica.Judge(&info.State, c.End, asked, info.Now)
 		}
 	}
 	if len(queries) > 0 {

@@ -92,6 +92,9 @@ func serveFrames(c client, hello *wire.Message) {
 			bus.Deliver(conn, bus.Responses{Message: rejection})
 		case m.Kind == wire.Ping:
 			bus.Deliver(conn, bus.Responses{Message: answerPing(wiring, conn, m)})
+		case m.Kind == wire.Count && len(m.Set) == 0: // it is only a survey
+			response := &wire.Message{Kind: wire.Counts, ID: m.ID, Survey: *wiring.Settled.Load()}
+			bus.Deliver(conn, bus.Responses{Message: response})
 		case m.Kind == wire.Echo:
 			bus.Deliver(conn, bus.Responses{Frames: decoder.AppendFrame(nil, m)})
 		default:

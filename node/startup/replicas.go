@@ -97,9 +97,14 @@ func readReplica(wiring *bus.Wiring, s int) (r Replica, hasData bool, err error)
 	}
 
 	scan := store.OpenScan(wiring.DB, s)
-	meta, err := readMeta(wiring, scan, s)
+	meta, err := readMeta(scan, s)
 	r = meta.replica
 	hasData = meta.hasData
+	for _, w := range meta.windows {
+		if mayBeRetried(wiring, w.stamp) {
+			r.Window = append(r.Window, w.entries...)
+		}
+	}
 	if err == nil {
 		r.Suffix, err = store.LoadSuffix(scan)
 	}
@@ -128,11 +133,18 @@ type metadata struct {
 	// hasData means that some key was none of those that a shard without users may have: its position in the WAL, the
 	// progress of its indexes, and a suffix.
 	hasData   bool
+	windows   []storedWindow
 	malformed []error
 }
 
+// storedWindow is a part of the request-id window that came with a snapshot.
+type storedWindow struct {
+	entries []shard.Entry
+	stamp   int64
+}
+
 // readMeta reads the keys of shard s up to and including the first one that is not metadata.
-func readMeta(wiring *bus.Wiring, scan store.Scan, s int) (m metadata, err error) {
+func readMeta(scan store.Scan, s int) (m metadata, err error) {
 	r := &m.replica
 
 	w := store.NewWalk(scan, []byte(store.FirstKey), []byte(store.EndOfKeys))
@@ -156,8 +168,8 @@ func readMeta(wiring *bus.Wiring, scan store.Scan, s int) (m metadata, err error
 			entries, stamp, err := store.ReadWindow(w.Value)
 			if err != nil {
 				m.malformed = append(m.malformed, err)
-			} else if mayBeRetried(wiring, stamp) {
-				r.Window = append(r.Window, entries...)
+			} else {
+				m.windows = append(m.windows, storedWindow{entries: entries, stamp: stamp})
 			}
 
 		case name == store.MetaIndexes:

@@ -25,13 +25,13 @@ func resumeClock(wiring *bus.Wiring) {
 		wiring.Log.Warn("cannot read the saved reading of the cluster's clock; relying on the other nodes", "error", err)
 	}
 
-	uptime := host.Clock()
-	bus.HearClock(wiring.Cluster.Ahead, shard.ResumeClock(saved, uptime, time.Now().UnixNano()))
+	reading := shard.ResumeClock(saved, host.Clock(), time.Now().UnixNano())
+	bus.HearClock(wiring.Cluster.Ahead, reading)
 }
 
 // mayBeRetried reports whether a write that was stored with some stamp must still be in the request-id window. A stamp
-// is a reading of the cluster's clock, and may be later than the saved one, so the clock hears it. Before data format 11,
-// stamps were on the boot-time clock.
+// is a reading of the cluster's clock, and may be later than the saved one, so the clock hears it. Before data
+// format 11, stamps were on the boot-time clock.
 func mayBeRetried(wiring *bus.Wiring, stamp int64) bool {
 	if stamp < shard.ClockOrigin-shard.RememberFor {
 		return bus.InRequestWindow(stamp, host.Clock())

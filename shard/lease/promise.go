@@ -9,13 +9,10 @@ import "tandem/internal/capability"
 // Whatever waits for a promise asks this file. It can go with protocol 11, and with it Share.Inherited, the fields
 // FreeFrom, and shard.Covers.
 
-// keepsPromises reports whether a cluster with some active protocol version may have a node that trusts its leases.
-func keepsPromises(version uint64) bool { return version < capability.ConfirmedReads }
-
 // promiseEnd returns when this node's last promise for a shard ends, including promises to a node that held the shard's
 // other replica earlier (rule R36). It returns 0 if none must be kept.
 func promiseEnd(p *Session, s *Share) int64 {
-	if !keepsPromises(p.Version) {
+	if p.Version >= capability.ConfirmedReads {
 		return 0
 	}
 
@@ -24,19 +21,19 @@ func promiseEnd(p *Session, s *Share) int64 {
 
 // promiseEndsSoon reports whether this node's promise for a shard ends within about the time that a new view takes.
 func promiseEndsSoon(p *Session, s *Share, now int64) bool {
-	return !keepsPromises(p.Version) || now >= s.Answered+p.Timing.Grace-p.Timing.AskEvery
+	return p.Version >= capability.ConfirmedReads || now >= s.Answered+p.Timing.Grace-p.Timing.AskEvery
 }
 
 // replacesAtOnce reports whether the peer, as a leader, is replaced without a timeout because its process has exited
 // (rule R120). That may be wrong, so it must break no promise.
-func replacesAtOnce(p *Session) bool { return p.Load.Exited && !keepsPromises(p.Version) }
+func replacesAtOnce(p *Session) bool { return p.Load.Exited && p.Version >= capability.ConfirmedReads }
 
 // WaitOut returns how long a starting process must wait before it sends anything, because a neighbour may still rely on
 // a promise of the previous process (rule R25). former is the previous process's grace period, and grace the new one.
 // The function New already treats the process's start as a promise that lasts for grace, so a wait is needed only if
 // former exceeds grace.
 func WaitOut(version uint64, former, grace int64) int64 {
-	if keepsPromises(version) && former > grace {
+	if version < capability.ConfirmedReads && former > grace {
 		return former
 	}
 

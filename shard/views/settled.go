@@ -10,8 +10,8 @@ import (
 )
 
 // SettledRevision returns the revision of this node's views, provided that it has helped to decide no later ones
-// (rule R119). It returns 0 if it may have: its Raft log has an entry that others may have applied already, or the store
-// takes no part in the cluster yet. The node must publish the result before it sends the step's messages.
+// (rule R119). It returns 0 if it may have: its Raft log has an entry that others may have applied already, or the
+// store takes no part in the cluster yet. The node must publish the result before it sends the step's messages.
 func SettledRevision(c *Service) uint64 {
 	if c.CatchingUp || c.Stopped || !isMember(c.State.Members, c.Node, c.Self) {
 		return 0
