@@ -59,7 +59,8 @@ func (w *simWorld) runLastCopy() {
 		w.outsleepHealing(w.nodes[v.Backup])
 	case cancelledThenCorrupt:
 		w.cancelThenCorrupt()
-	case pausedWhileAsking:
+	case pausedWhileAsking: // a node asks nothing about an empty shard
+		w.await("a shard got no writes", func() bool { return !slices.Contains(w.acked, 0) })
 		n, s := w.awaitLastMove(w.nodes[v.Backup])
 		w.pauseWhileAsking(n, s)
 	case witnessWhileAsking:
