@@ -118,6 +118,34 @@ func TestASearchUsesNothingFromAFailedSurvey(t *testing.T) {
 	}
 }
 
+// The leader responds without a confirmation. That is enough only if its backup replica knows of no later views.
+func TestAGetSurveysTheBackup(t *testing.T) {
+	t.Parallel()
+	r := &resizingRig{rig: newRigWithNodeTimeout(t, ample, ample, ample/4)}
+	id := r.idLedBy(0, "u")
+	r.store.Put(shard.Record{ID: id})
+	r.until("a heartbeat has shown that the backup is fit for a survey", func() bool {
+		frames, _, _ := r.queryFrames("/api/user/"+id, nil)
+		return isSurveyed(frames[0])
+	})
+	if frames, _, touched := r.queryFrames("/api/user/"+id, nil); len(frames) != 1 || touched != 2 {
+		t.Errorf("got %d attempts and %d nodes, want 1 and 2", len(frames), touched)
+	}
+
+	r.nodes[1].Mutex.Lock()
+	r.nodes[1].Views[0].Epoch++
+	r.nodes[1].Mutex.Unlock()
+	frames, _, touched := r.queryFrames("/api/user/"+id, func(m *wire.Message) (fake.Action, *wire.Message) {
+		if isSurveyed(m) {
+			return fake.Reject, &wire.Message{Kind: wire.Outcome, Result: shard.Missing, Touched: 1}
+		}
+		return fake.Respond, nil
+	})
+	if len(frames) != 2 || touched != 2 {
+		t.Errorf("after a later view: got %d attempts and %d nodes, want 2 and 2", len(frames), touched)
+	}
+}
+
 // downgrade makes some nodes speak the protocol of the last release, and returns a gateway that is connected to them.
 func (r *rig) downgrade(nodes ...*fake.Node) *rig {
 	for _, n := range nodes {

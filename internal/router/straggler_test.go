@@ -79,7 +79,7 @@ func TestOverlappingPingsAreSeparateLapses(t *testing.T) {
 		t.Errorf("got %d, want the first of the pings %v", s.timedPing, s.pings)
 	}
 
-	deliverResponses(testLink(), nil, []*wire.Message{{Kind: wire.Pong}}, s)
+	deliverResponses(testLink(), &outgoing{}, []*wire.Message{{Kind: wire.Pong}}, s)
 	encodePing(nil, s, &heartbeat{})
 	if s.timedPing != s.pings[1] {
 		t.Errorf("got %d, want the last of the pings %v", s.timedPing, s.pings)

@@ -76,8 +76,10 @@ func (n *Node) Serve(conn net.Conn) {
 	}
 }
 
+// isRequest is false for the frames that a link sends by itself.
 func isRequest(m *wire.Message) bool {
-	return m.Kind != wire.Hello && m.Kind != wire.Ping && m.Kind != wire.Echo
+	asksForRevision := m.Kind == wire.Count && len(m.Set) == 0 && m.Survey == 0
+	return m.Kind != wire.Hello && m.Kind != wire.Ping && m.Kind != wire.Echo && !asksForRevision
 }
 
 // receive records a frame, and returns the node's behaviour at that moment. The response is then made without holding
@@ -124,7 +126,12 @@ func (n *Node) decide(m *wire.Message, b *behaviour, version uint64) (Action, *w
 		response = completeWelcome(response, m, b)
 	case wire.Ping:
 		response.Text = b.failingChecks
+	case wire.Get:
+		if m.Survey != 0 && m.Survey == settledRevision(b) {
+			response.Touched = 1 // the backup has not confirmed it
+		}
 	}
+	response.Survey = settledRevision(b) // only some kinds have this field
 	return Respond, response
 }
 
