@@ -61,7 +61,7 @@ func TestWireEncodesAndDecodesJSON(t *testing.T) {
 	t.Parallel()
 	const line = `{"kind":"get","requestid":2,"shard":3,"id":"13AE742","revision":0}` + "\n"
 	frame := runWire(t, line, "enc")
-	if frame != "ce0000000d95050203a73133414537343200\n" {
+	if frame != "ce0000000f97050203a731334145373432000000\n" {
 		t.Errorf("got frame %q, want the encoding of the get", frame)
 	}
 	for _, form := range []string{frame, strings.ReplaceAll(frame, "0", " 0"), runWire(t, line, "enc", "--raw")} {

@@ -12,7 +12,7 @@ import (
 
 func TestFramesAsJSON(t *testing.T) {
 	for line, want := range map[string]string{
-		`{"kind":"get","requestid":2,"shard":3,"id":"13AE742"}`: "ce0000000d95050203a73133414537343200",
+		`{"kind":"get","requestid":2,"shard":3,"id":"13AE742"}`: "ce0000000f97050203a731334145373432000000",
 		`{"kind":3,"requestid":2}`:                              "ce00000003920302",
 		`{"kind":"ping","requestid":2,"time":"x","took":"y"}`:   "ce00000003920302",
 	} {
