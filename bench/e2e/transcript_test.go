@@ -39,10 +39,10 @@ func stableText(t *testing.T, frame string) string {
 // that stableText ignores them.
 func TestTranscriptsAllowSlowResponses(t *testing.T) {
 	t.Parallel()
-	const (
-		fast = "ce0000002b970702020296a731334145373432a3416461af616461406578616d706c652e6f726707010190ceffc82584"
-		slow = "ce00000033970702020296a731334145373432a3416461af616461406578616d706c652e6f7267070101940b00cd1c07cd1086ceb48f0178"
-	)
+	m := wire.Message{Kind: wire.Outcome, ID: 2}
+	fast := hex.EncodeToString(wire.NewCodec().AppendFrame(nil, &m))
+	m.Times = []uint64{11, 0, 7175, 4230}
+	slow := hex.EncodeToString(wire.NewCodec().AppendFrame(nil, &m))
 	if got, want := stableText(t, slow), stableText(t, fast); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}

@@ -59,7 +59,7 @@ func beginWire(t *testing.T, args ...string) (end func() string) {
 
 func TestWireEncodesAndDecodesJSON(t *testing.T) {
 	t.Parallel()
-	const line = `{"kind":"get","requestid":2,"shard":3,"id":"13AE742","revision":0}` + "\n"
+	const line = `{"kind":"get","requestid":2,"shard":3,"id":"13AE742","revision":0,"survey":0,"epoch":0}` + "\n"
 	frame := runWire(t, line, "enc")
 	if frame != "ce0000000f97050203a731334145373432000000\n" {
 		t.Errorf("got frame %q, want the encoding of the get", frame)
