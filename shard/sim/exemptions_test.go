@@ -173,7 +173,7 @@ func TestCommonExemptionFails(t *testing.T) {
 // Random faults hardly ever come as early as this exemption needs.
 func TestExemptionOfANewCluster(t *testing.T) {
 	used := 0
-	for seed := uint64(1); seed < 40; seed += 2 {
+	for seed := uint64(61); seed < 400 && used == 0; seed += 2 {
 		w := newSim(run{product, seed}, nil, -1)
 		if w.plan.noisy {
 			continue

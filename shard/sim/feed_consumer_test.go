@@ -136,7 +136,8 @@ func (c *simConsumer) noteGap(w *simWorld, q feed.Query, got *shard.Changes) {
 // because a fault alone must never cause a gap.
 func (c *simConsumer) expectExpiry(w *simWorld, counter string) {
 	w.counters[counter]++
-	if w.now < shard.RememberFor/2 || w.plan.retention == allEvents {
+	isOld := func(n *simNode) bool { return w.reading(n) >= shard.ClockOrigin+shard.RememberFor/2 }
+	if !slices.ContainsFunc(w.nodes, isOld) || w.plan.retention == allEvents {
 		c.fault(w, c.partition.Index, "got a gap, although no write can have expired")
 	}
 }

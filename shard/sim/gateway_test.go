@@ -88,7 +88,9 @@ func (w *simWorld) setPeriod(t *simAttempt) {
 	}
 
 	t.startBy, t.period = w.now+lasts, shard.PeriodOf(write.expiry, now+lasts, abandoned)
-	write.unanswered = append(write.unanswered, t)
+	if !w.options.has(slow | straggler) { // no write of those runs can be rejected; see simplify
+		write.unanswered = append(write.unanswered, t)
+	}
 }
 
 // pauseGateway pauses a gateway with its clock. Its requests get that much longer.

@@ -16,7 +16,7 @@ func (w *simWorld) repeat(op *simOp) {
 			continue
 		}
 		op.former, op.kind, op.shard, op.change = former, opWrite, former.shard, former.change
-		op.floor = w.acked[op.shard]
+		op.floor, op.expiry = w.acked[op.shard], former.expiry // it has the same stamp
 		if len(w.ops)%2 == 0 {
 			op.change.Op, op.change.Fields = shard.Update, shard.HasName
 			op.change.Name += "!"

@@ -80,6 +80,10 @@ func (w *simWorld) checkReplicaRules(n *simNode, e *replica.Event, before, r *re
 		w.fail("R36: node %d sets the barrier of shard %d before its promises have ended", n.number, r.Shard)
 	}
 
+	if r.Confirmed > max(before.Confirmed, e.PingedAt) {
+		w.fail("R4: node %d takes shard %d for confirmed after its ping was sent", n.number, r.Shard)
+	}
+
 	keepsRole := replica.HasRole(before) && (r.View == before.View || r.View.Backup == n.number)
 	givenUp := before.Damage.Reason != "" && r.Damage.Reason == "" && keepsRole
 	if givenUp && r.PositionRequests.Newest.Epoch < r.View.Epoch {

@@ -26,7 +26,7 @@ func TestSimFeeds(t *testing.T) {
 }
 
 func TestSimEventLogs(t *testing.T) {
-	report := newReport().runSeeds(run{withEvents, 3}, 2, 1).log(t) // the second of these seeds has snapshots
+	report := newReport().runSeeds(run{withEvents, 0}, 2, 1).log(t) // the first of these seeds has snapshots
 	report.require(t, "event log: ", "event read", "a chunk is sent with a snapshot")
 }
 
