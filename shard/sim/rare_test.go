@@ -38,22 +38,22 @@ const (
 
 // rareRuns has a run for each situation.
 var rareRuns = map[rare]run{
-	displacerLosesRaft:   {options: product, seed: 4503599627370714},
-	repairOfDeposed:      {options: product, seed: 45035996273719386},
-	corruptBeforeCommand: {options: noWitness, seed: 108086391056916410},
-	takeoverMeetsItself:  {options: withUniqueArrays, seed: 119},
+	displacerLosesRaft:   {options: product, seed: 218},
+	repairOfDeposed:      {options: product, seed: 567453553048696922},
+	corruptBeforeCommand: {options: noWitness, seed: 202661983231696826},
+	takeoverMeetsItself:  {options: withUniqueArrays, seed: 31525197391593591},
 	lossOnAddedNode:      {options: withRecovery, seed: 292733984369117261},
 	emptySuffixReturns:   {options: product, seed: 288230376151712036},
-	strandedWithoutViews: {options: noWitness, seed: 58546795155816684},
-	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 90073834206028962},
+	strandedWithoutViews: {options: noWitness, seed: 189151184349561068},
+	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 157627828616586402},
 	requestAfterTrigger:  {options: withResize, seed: 13267606305247254911},
 	corruptAsFormerGoes:  {options: lastCopy, seed: 499},
-	nearlyFullBlocker:    {options: withHealing, seed: 112591866712479880},
+	nearlyFullBlocker:    {options: withHealing, seed: 225181857396742280},
 	fullBlocker:          {options: withHealing, seed: 837669530690915196},
-	leftoverOnWitness:    {options: withResize, seed: 18016201578294046},
-	stepsAfterStall:      {options: withUniqueArrays, seed: 67553994410557609},
-	manyWitnessedBatches: {options: withUniqueArrays, seed: 18014398509482020},
-	emptiedSuffixOnDisk:  {options: slow, seed: 76},
+	leftoverOnWitness:    {options: withResize, seed: 9009002323553054},
+	stepsAfterStall:      {options: withUniqueArrays, seed: 4503599627370665},
+	manyWitnessedBatches: {options: withUniqueArrays, seed: 4503599627370532},
+	emptiedSuffixOnDisk:  {options: slow, seed: 279223176896970828},
 	copyBeforeRecovery:   {options: withSlowness, seed: 18016197836290045},
 }
 

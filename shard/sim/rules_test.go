@@ -75,13 +75,20 @@ func (w *simWorld) checkWitnessAsked(n *simNode, p *lease.Session, e *lease.Even
 }
 
 // checkReplicaRules checks a replica's step.
-func (w *simWorld) checkReplicaRules(n *simNode, e *replica.Event, before, r *replica.State) {
+func (w *simWorld) checkReplicaRules(n *simNode, e *replica.Event, before, r *replica.State, out []replica.Effect) {
 	if r.Repair.AckRequired && !before.Repair.AckRequired && e.Now < r.FreeFrom {
 		w.fail("R36: node %d sets the barrier of shard %d before its promises have ended", n.number, r.Shard)
 	}
 
 	if r.Confirmed > max(before.Confirmed, e.PingedAt) {
 		w.fail("R4: node %d takes shard %d for confirmed after its ping was sent", n.number, r.Shard)
+	}
+
+	responds := func(fx replica.Effect) bool {
+		return fx.Kind == replica.Answer && fx.Caller == e.Caller && fx.Reply.Refusal == 0
+	}
+	if e.Kind == replica.CountAsked && e.Survey.Revision == 0 && !shard.Alone(r.View) && slices.ContainsFunc(out, responds) {
+		w.fail("R4: node %d reveals its count of shard %d at once, without a survey", n.number, r.Shard)
 	}
 
 	keepsRole := replica.HasRole(before) && (r.View == before.View || r.View.Backup == n.number)
