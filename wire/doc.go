@@ -11,7 +11,7 @@
 //
 // A connection carries a stream of msgpack values, two per frame: the body length as a uint32, always in its five-byte
 // form, and the body, an array that starts with the kind and the request id. Any msgpack tool can therefore read a
-// capture, and every frame starts with the byte 0xce. This frame requests user 13AE742, which is in shard 3 of 24:
+// capture, and every frame starts with the byte 0xce. In version 11, this requests user 13AE742 of shard 3 of 24:
 //
 //	ce 00 00 00 0d 95 05 02 03 a7 31 33 41 45 37 34 32 00
 //
@@ -98,6 +98,11 @@
 // nodes to meet every majority; a count may have no shards. A node responds with the code outdated if it may know of
 // later views. If none does, the client may use the responses to all of that query's requests with the same survey.
 //
+// An outcome, the hits of a search by indexes, and the counts of no shards have the node's own revision as survey, or 0
+// if it may know of later views. Such a response vouches for any revision that is not lower. So a get with a survey
+// and its shard's epoch may get an unconfirmed outcome, with 1 as touched. The client may use that once the backup has
+// vouched, in response to a frame that was sent after the read began.
+//
 // # Frame table
 //
 // Fields follow the kind and request id in this order. "crc" marks the kinds that end in a checksum, and "gw" is a
@@ -109,11 +114,11 @@
 //	2     welcome  -  node → dialer  greeting clock founders known reached resumed authrevision authrequired uptime
 //	3     ping         -    any                -
 //	4     pong         -    any                clock text uptime
-//	5     get          -    gw → replica       shard id revision
+//	5     get          -    gw → replica       shard id revision survey epoch
 //	6     write  crc  gw → replica  shard deadline request op fields record match unless revision tokens earliest
-//	7     outcome      crc  replica → gw       result touched record times
+//	7     outcome      crc  replica → gw       result touched record times survey
 //	8     count        -    gw → replica       shards survey
-//	9     counts       -    replica → gw       counts
+//	9     counts       -    replica → gw       counts survey
 //	10    list         -    gw → replica       shard offset after limit survey
 //	11    page         crc  replica → gw       shard users more records lastepoch lsn
 //	12    ask          -    leader → backup    shard epoch stream
@@ -144,7 +149,7 @@
 //	37    listby       -    gw → replica       shard offset after limit fields email group survey
 //	38    matches      crc  replica → gw       counts records
 //	39    search  -  gw → replica  shard after limit fields email group query selection index shards wasted more survey
-//	40    hits         crc  replica → gw       shard more after records users code rank wasted
+//	40    hits         crc  replica → gw       shard more after records users code rank wasted survey
 //	41    private      crc  node → dialer      revision text
 //	42    copyend      -    witness → leader   shard epoch lsn lastepoch
 //	43    copied       -    witness → leader   shard epoch lsn

@@ -63,7 +63,7 @@ func TestAQuerySurveysHalfOfTheNodes(t *testing.T) {
 		revision := shard.RevisionOf(r.store.Views, &r.service.Router.Views.Load().Topology)
 		for _, path := range surveyedPaths {
 			frames, asked, touched := r.queryFrames(path, nil)
-			needsEmptyCounts := nodes == 5 || path == searchByIndex
+			needsEmptyCounts := nodes == 5
 			if asked != want || touched != want || slices.ContainsFunc(frames, isOnlySurvey) != needsEmptyCounts {
 				t.Errorf("%d nodes, %s: asked %d and reported %d, want %d", nodes, path, asked, touched, want)
 			}

@@ -47,7 +47,7 @@ var (
 	errLink           = errors.New("link failure")       // the node did not respond at all
 	errNotSent        = errors.New("not sent")           // the frame certainly did not leave the gateway
 	errPersistent     = errors.New("persistent failure") // the node has long been unreachable or unable to serve
-	errOutdated       = errors.New("outdated")           // the node may know of later views than a survey names
+	errOutdated       = errors.New("views are changing") // the node may know of later views than a survey names
 	errClusterUnknown = errors.New("cluster unknown")    // the node or the gateway has no cluster yet
 )
 

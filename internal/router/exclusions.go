@@ -57,7 +57,7 @@ func Exclude(excluded Exclusions, f NodeFrame, err error) {
 	case errors.Is(err, errLink):
 		excluded.unresponsive[f.node] = true
 		excluded.unreachable[f.node] = persistent
-	case f.isSurvey: // the node's replicas may serve
+	case f.isSurvey, errors.Is(err, errOutdated): // the node's replicas may serve
 	case len(shards) > 1 && excluded.split[f.node] == unsplit:
 		excluded.split[f.node] = byRoles
 	case len(shards) > 1 && excluded.isLate:

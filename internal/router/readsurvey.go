@@ -1,7 +1,6 @@
 package router
 
 import (
-	"errors"
 	"slices"
 
 	"tandem/internal/capability"
@@ -12,8 +11,6 @@ import (
 // A leader that has its backup confirm a read makes the two round trips follow each other. So the first attempt of a
 // get surveys the backup itself, in parallel (rule R119). Any outcome tells the revision of its sender's views, so a
 // busy link needs no frame for that. If the survey fails, the next attempt leaves the confirmation to the leader.
-
-var errNotVouched = errors.New("the backup replica may know of a later view")
 
 // readSurvey is the progress of a get's survey.
 type readSurvey struct {
@@ -75,7 +72,7 @@ func answerSurveys(waiting []waitingSurvey, asked *request, m *wire.Message) []w
 		if shard.Vouches(m.Survey, s.revision) {
 			s.reply <- reply{message: m, to: s.to}
 		} else {
-			s.reply <- reply{err: errNotVouched, to: s.to}
+			s.reply <- reply{err: errOutdated, to: s.to}
 		}
 	}
 

@@ -53,11 +53,11 @@ func readScan(router *Router, j *Job) error {
 	isQuick := usesIndexes && !isFullScan
 	hasFailed := j.failure != nil || err != nil
 	var surveyed survey
-	var unsent []NodeFrame
+	awaitsSurvey := false
 	if isQuick && !hasFailed && Stragglers(set) == 0 {
 		enough := shard.SurveyedNodes(maskOf(nodes), usableNodes(set, j.excluded), set.Topology.Slots)
 		surveyed = newSurvey(set, nodes, enough)
-		unsent = surveyFrames(surveyed, 0)
+		awaitsSurvey = surveyed.revision != 0
 	} else {
 		counts, err := CountAll(router, shard.Filter{}, j.excluded, j.turn, exchangeEnd(j, exchangeTimeout), j.Cancel)
 		endQueryPhase(j, PhaseCounts)
@@ -92,10 +92,6 @@ func readScan(router *Router, j *Job) error {
 			return fmt.Errorf("%w: %w", ErrDeadline, errScanUnfinished)
 		}
 
-		var surveying exchange
-		if unsent != nil {
-			surveying = sendFrames(router, unsent)
-		}
 		switch {
 		case usesIndexes && running.nodes != 0:
 			// Send nothing, because the responses that are on their way will usually complete the page.
@@ -106,16 +102,15 @@ func readScan(router *Router, j *Job) error {
 		}
 		parallel = j.plan.fullPages
 
-		// No response may be used unless the survey succeeds. If it fails, the next attempt begins with a count.
-		if unsent != nil {
-			if _, failed, err := awaitAll(router, surveying, exchangeEnd(j, exchangeTimeout), j.Cancel); err != nil {
-				return retryWithout(router, j, unsent[failed], err)
-			}
-			unsent = nil
-		}
-
 		// Take the responses of the next node that finishes. Even after an error, some of them count.
-		got := <-running.ended
+		var got endedExchange
+		if awaitsSurvey {
+			awaitsSurvey = false
+			got = awaitSurvey(router, j, surveyed, &running)
+		}
+		if got.err == nil {
+			got = <-running.ended
+		}
 		running.nodes &^= 1 << got.frames[0].node
 		users, failed, err := advanceScan(&j.scan, got)
 		matcher := current

@@ -66,7 +66,7 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 			failRequest(&r, classified{fmt.Errorf("%s: %w", link.name, err), []error{errLink}})
 		}
 		for _, waiting := range out.surveys {
-			waiting.reply <- reply{err: errNotVouched, to: waiting.to}
+			waiting.reply <- reply{err: errOutdated, to: waiting.to}
 		}
 	}()
 

@@ -64,6 +64,36 @@ func surveyFrames(s survey, asked uint64) (frames []NodeFrame) {
 	return frames
 }
 
+// awaitSurvey waits for the first exchanges of a search, whose responses tell their nodes' revisions, and surveys the
+// nodes that have none. If all vouch, it leaves the exchanges to be taken. Otherwise no response may be used, and it
+// returns an exchange with the error.
+func awaitSurvey(router *Router, j *Job, s survey, running *runningExchanges) (failed endedExchange) {
+	if frames := surveyFrames(s, running.nodes); frames != nil {
+		others := endedExchange{exchange: sendFrames(router, frames)}
+		_, others.failed, others.err = awaitAll(router, others.exchange, exchangeEnd(j, running.timeout), j.Cancel)
+		if others.err != nil {
+			return others
+		}
+	}
+
+	ended := make([]endedExchange, bits.OnesCount64(running.nodes))
+	for i := range ended {
+		got := <-running.ended
+		switch {
+		case len(got.responses) == 0:
+			return got
+		case !shard.Vouches(got.responses[0].Survey, s.revision):
+			return endedExchange{exchange: got.exchange, err: errOutdated}
+		}
+		ended[i] = got
+	}
+	for _, got := range ended {
+		running.ended <- got
+	}
+
+	return endedExchange{}
+}
+
 // maskOf returns a bit for each node of a cover.
 func maskOf(cover []int) (mask uint64) {
 	for _, node := range cover {
