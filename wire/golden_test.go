@@ -89,7 +89,7 @@ func TestExamplesInDocAreFrames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		codec, m := NewCodec(), &Message{}
+		codec, m := NewCodec().As(Least), &Message{}
 		if err := codec.Decode(m, frame[HeadSize:]); err != nil {
 			t.Fatalf("%s: %v", line[1], err)
 		}
