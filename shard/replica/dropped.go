@@ -30,7 +30,7 @@ type LeaderAnswer struct {
 // Judge returns a replica's verdict on a dropped copy of its shard, which has the given Effect.AsideEnd. asked is
 // when the question arrived, and the caller has since waited for the response to a ConfirmationAsked.
 func Judge(r *State, end shard.Position, asked, now int64) Verdict {
-	if !leads(r) || NotServing(r, asked, now) != "" {
+	if !leads(r) || NotServing(r, asked, now) != "" || NotAccepting(r, now) != "" {
 		return Verdict{}
 	}
 
