@@ -36,8 +36,9 @@ func TestCountsAndPositionAreReadBack(t *testing.T) {
 // From the WAL, start-up keeps the location of each shard's entries and the recent request ids. An unreadable batch is
 // reported and does not affect the others.
 func TestStartupSummarizesTheWAL(t *testing.T) {
-	node := &nodetest.Unopened(0).Node
-	l, now := newWALSummary(node), bus.ClusterClock(node)
+	wiring := nodetest.Unopened(0)
+	node := &wiring.Node
+	l, now := newWALSummary(wiring), bus.ClusterClock(node)
 	for n, stamp := range []int64{now - 2*shard.RememberFor, now + int64(time.Hour), now - shard.RememberFor} {
 		part := store.EntriesPart(store.Copy{Layout: nodetest.Layout, Shard: 5, Family: 1, Counts: &store.Buckets{}},
 			[]shard.Entry{nodetest.Entry(5, uint64(n+1)*disk.IndexStep, 1)}, false, stamp)
@@ -88,7 +89,7 @@ func TestRequestIDsSurviveARebootAndAnUpgrade(t *testing.T) {
 		"the last release's, expired":       {host.Clock() - shard.RememberFor, false},
 		"the last release's, before a boot": {host.Clock() + hour, false},
 	} {
-		if got := mayBeRetried(&w.Node, c.stamp); got != c.want {
+		if got := mayBeRetried(w, c.stamp); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}
