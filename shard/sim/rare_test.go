@@ -39,22 +39,22 @@ const (
 // rareRuns has a run for each situation.
 var rareRuns = map[rare]run{
 	displacerLosesRaft:   {options: product, seed: 218},
-	repairOfDeposed:      {options: product, seed: 567453553048696922},
+	repairOfDeposed:      {options: withResize, seed: 137286},
 	corruptBeforeCommand: {options: noWitness, seed: 202661983231696826},
 	takeoverMeetsItself:  {options: withUniqueArrays, seed: 31525197391593591},
-	lossOnAddedNode:      {options: withRecovery, seed: 292733984369117261},
-	emptySuffixReturns:   {options: product, seed: 288230376151712036},
+	lossOnAddedNode:      {options: withRecovery, seed: 117093590311692286},
+	emptySuffixReturns:   {options: product, seed: 35586},
 	strandedWithoutViews: {options: noWitness, seed: 189151184349561068},
-	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 157627828616586402},
-	requestAfterTrigger:  {options: withResize, seed: 13267606305247254911},
+	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 49541437559694498},
+	requestAfterTrigger:  {options: withResize, seed: 3855081281029172893},
 	corruptAsFormerGoes:  {options: lastCopy, seed: 499},
 	nearlyFullBlocker:    {options: withHealing, seed: 225181857396742280},
-	fullBlocker:          {options: withHealing, seed: 837669530690915196},
-	leftoverOnWitness:    {options: withResize, seed: 9009002323553054},
+	fullBlocker:          {options: withHealing, seed: 158684},
+	leftoverOnWitness:    {options: withResize, seed: 18016201578294046},
 	stepsAfterStall:      {options: withUniqueArrays, seed: 4503599627370665},
 	manyWitnessedBatches: {options: withUniqueArrays, seed: 4503599627370532},
 	emptiedSuffixOnDisk:  {options: slow, seed: 279223176896970828},
-	copyBeforeRecovery:   {options: withSlowness, seed: 18016197836290045},
+	copyBeforeRecovery:   {options: product, seed: 24378},
 }
 
 // TestSimRareSituations requires that each recorded run passes, and still reaches its situation. A change of the
