@@ -51,8 +51,8 @@ func isBetter(a, b *clockOffset) bool {
 	return a.at > b.at
 }
 
-// periodAt returns when a write's attempt may start on the cluster's clock. The first attempt of a write without a stamp
-// fixes Wave.Expiry. The result is zero if the link has no connection that tells that clock.
+// periodAt returns when a write's attempt may start on the cluster's clock. The first attempt of a write without a
+// stamp fixes Wave.Expiry. The result is zero if the link has no connection that tells that clock.
 func periodAt(link *Link, w *Wave, a attempt, open []attempt) shard.Period {
 	offset := link.shared.Load()
 	if offset == nil || !offset.isConnected {

@@ -33,9 +33,9 @@
 //
 // In all runs, clocks drift by up to 5%, and half of the pauses stop the node's clock. In every mode, a quarter of the
 // runs have faulty clocks too, apart from those that only measure one fault's latency (clock_test.go). The clocks of
-// nodes and gateways then stand still, leap by up to an hour, or run at 0.01 to 100 times the speed. Machines are paused
-// with their clocks, also for longer than writes are remembered. Uptimes differ by years, and leases may outlast the
-// grace period.
+// nodes and gateways then stand still, leap by up to an hour, or run at 0.01 to 100 times the speed. Machines are
+// paused with their clocks, also for longer than writes are remembered. Uptimes differ by years, and leases may outlast
+// the grace period.
 //
 // No check of safety allows for any of that. Those of latency and liveness do, until the faults end. A script that
 // waits in vain meanwhile skips to its end, where all checks apply.
