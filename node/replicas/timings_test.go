@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tandem/node/bus"
+	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/shard/replica"
@@ -82,7 +83,7 @@ func TestSlowResponsesCarryTimings(t *testing.T) {
 func TestLateResponseSlowsBulkWork(t *testing.T) {
 	codec := wire.NewCodec()
 	for took, want := range map[int64]int{admit.Waited - 1: 0, admit.Waited: 1} {
-		l := &loop{box: outbox{scratch: &wire.Message{}}}
+		l := &loop{node: &nodetest.Unopened(0).Node, box: outbox{scratch: &wire.Message{}}}
 		waited := make(chan struct{}, 1)
 		answer := &replica.Effect{Kind: replica.Answer, Caller: &bus.Caller{Conn: &bus.Conn{Codec: codec}}}
 		sendAnswer(l, &Replica{codec: codec}, answer, &replica.Event{Now: took})

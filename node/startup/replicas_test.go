@@ -65,10 +65,9 @@ func TestStartupSummarizesTheWAL(t *testing.T) {
 // Rules R18 and R118.
 func TestRequestIDsSurviveARebootAndAnUpgrade(t *testing.T) {
 	const hour, saved = int64(time.Hour), shard.ClockOrigin + 1000*int64(time.Hour)
-	w := nodetest.Unopened(0)
-	w.Config.Data = t.TempDir()
+	data := t.TempDir()
 
-	file, err := store.OpenClock(w.Config.Data)
+	file, err := store.OpenClock(data)
 	if err == nil {
 		defer file.Close()
 		err = store.SaveClock(file, shard.SavedClock{Reading: saved, Uptime: host.Clock() + hour}) // before the reboot
@@ -76,7 +75,6 @@ func TestRequestIDsSurviveARebootAndAnUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	resumeClock(w)
 
 	for name, c := range map[string]struct {
 		stamp int64
@@ -89,6 +87,9 @@ func TestRequestIDsSurviveARebootAndAnUpgrade(t *testing.T) {
 		"the last release's, expired":       {host.Clock() - shard.RememberFor, false},
 		"the last release's, before a boot": {host.Clock() + hour, false},
 	} {
+		w := nodetest.Unopened(0) // a new one, because a stamp can move the clock
+		w.Config.Data = data
+		resumeClock(w)
 		if got := mayBeRetried(w, c.stamp); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}

@@ -83,8 +83,9 @@ func TestSimUnique(t *testing.T) {
 }
 
 func TestSimUniqueOptions(t *testing.T) {
-	runModes(t, map[options]uint64{withUniqueOptions: 16}).require(t, "unique: ", "options are changed",
-		"a change of options is abandoned", "a move is refused", "a lookup finds a user")
+	report := newReport().runSeeds(run{withUniqueOptions, 0}, 16, 2).runSeeds(run{withUniqueOptions, 25}, 1, 1).log(t)
+	report.require(t, "unique: ", "options are changed", "a change of options is abandoned", "a move is refused",
+		"a lookup finds a user")
 }
 
 func TestSimUniqueArrays(t *testing.T) {
