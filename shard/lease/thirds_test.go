@@ -32,6 +32,18 @@ func TestNodeWithOneNeighbourGetsAThird(t *testing.T) {
 	}
 }
 
+// Rule R92. Node 3 is pinged only for lack of neighbours, so its session may be too new when a zone fails.
+func TestAnExtraPeerDoesNotStandForAThirdZone(t *testing.T) {
+	var needed [shard.MaxNodes]bool
+	topology := shard.Topology{Ring: []int{0, 1, 3, 2}}
+	topology.Zones = shard.Zones{"a", "b", "c", "c"}
+
+	needThirds(&needed, &Session{Nodes: 4}, []shard.View{inSync}, &topology)
+	if !needed[2] || !needed[3] {
+		t.Errorf("got sessions with %v, want them with the nodes 2 and 3", needed[:4])
+	}
+}
+
 // Node 0 has taken over from node 2, and its session with the witness is the first to learn that (rule R43).
 func TestNewLeaderAsksItsWitnessAtOnce(t *testing.T) {
 	sessions := NewSessions(Config{Nodes: 3, Shards: []int{0}, LastEntries: make([]shard.Position, 1),

@@ -193,3 +193,18 @@ func TestUnusedSuffixIsDroppedLater(t *testing.T) {
 		t.Errorf("named again: got effects %+v, want the suffix cleared without a Drop", effects)
 	}
 }
+
+// Rule R102. Only a marker shows where the leader's log ends.
+func TestAnEmptySuffixCompletesNoDoubtfulLog(t *testing.T) {
+	for doubtful, want := range map[bool]shard.SuffixFit{false: shard.LogComplete, true: shard.LogLacks} {
+		r := State{Self: 1, View: alone}
+		if doubtful {
+			r.Standing = Doubtful
+		}
+
+		receiveSuffix(&r, &Event{Epoch: alone.Epoch, Suffix: &shard.Suffix{}}, nil)
+		if got := r.Backing.Fetch.Fit; got != want {
+			t.Errorf("doubtful %t: got the fit %d, want %d", doubtful, got, want)
+		}
+	}
+}

@@ -124,3 +124,15 @@ func TestNoStepIsDueWhileACancelledStoreIsInRaft(t *testing.T) {
 		}
 	}
 }
+
+// Rule R37.
+func TestAMoveEndsWhenItsWitnessIsGone(t *testing.T) {
+	state := State{Views: []shard.View{{Epoch: 2, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}}}
+	state.Topology.Targets, state.Topology.Learners = [][2]int{{0, 3}}, []int{3}
+
+	for witness, want := range map[Presence]bool{Present: false, Gone: true} {
+		if got := mustRemoveLearner(&state, 0, []Presence{Present, Gone, witness, Present}); got != want {
+			t.Errorf("the witness's presence %v: got an end %t, want %t", witness, got, want)
+		}
+	}
+}

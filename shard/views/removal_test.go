@@ -18,3 +18,16 @@ func TestConsentExpires(t *testing.T) {
 		}
 	}
 }
+
+// Rule R76.
+func TestAVoterThatTheMajorityNeedsIsNotRemoved(t *testing.T) {
+	n, lead := newNetOfVersion(t, 3, 1, shard.NewestVersion)
+	c := n.nodes[lead].service
+	if !mayChangeConf(&c, n.now) {
+		t.Fatal("the leader may change no membership")
+	}
+
+	if c = proposeRemoval(c, c.Self, n.now); c.Raft.BasicStatus().LeadTransferee != 0 {
+		t.Error("one of three voters hands over in order to be removed")
+	}
+}
