@@ -1,7 +1,7 @@
 package shard
 
 // The nodes share one clock, on which writes expire (rule R118). Each counts it on its own boot-time clock, and moves
-// it forward to any later reading from a peer. Nothing else is assumed: it may stand still or leap, which can only
+// it forward to any later reading from a peer. Nothing else is assumed: it may stop or jump, which can only
 // delay or refuse a write. Readings are in ns.
 
 const (

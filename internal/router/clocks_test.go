@@ -12,7 +12,7 @@ import (
 	"tandem/wire"
 )
 
-// The first attempt's response is lost, and the gateway's machine is paused. Its retries read the clock anew.
+// The first attempt's response is lost, and the gateway's machine is paused. Its retries read the clock again.
 func TestNoRetryExtendsAnExpiry(t *testing.T) {
 	for name, stampLife := range map[string]int64{"by the first attempt": 0, "by a stamp": shard.StampLife} {
 		t.Run(name, func(t *testing.T) {
@@ -56,7 +56,7 @@ func TestNoRetryExtendsAnExpiry(t *testing.T) {
 	}
 }
 
-// A write with a fresh stamp reaches a gateway that was paused. The first refusal makes it read the clock anew.
+// A write with a fresh stamp reaches a gateway that was paused. The first refusal makes it read the clock again.
 func TestAWriteSurvivesALeapBeforeItsExpiry(t *testing.T) {
 	r := newUniqueRig(t, time.Second)
 	r.store.Leap(time.Minute)

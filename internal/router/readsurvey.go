@@ -49,7 +49,7 @@ func settleSurvey(op *Operation, now int64) {
 	case s.hasVouched:
 		op.Outcome = s.held
 		op.Outcome.Message.Touched = replicasPerShard
-	case op.sent > 1: // a later attempt is under way
+	case op.sent > 1: // a later attempt is in progress
 		s.held = Outcome{}
 	case s.hasEnded || now >= op.retry.due:
 		s.held = Outcome{}

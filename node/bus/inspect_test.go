@@ -9,7 +9,7 @@ import (
 	"tandem/shard/replica"
 )
 
-// Rule R74. The lease never ends, as on a node whose clock stands still.
+// Rule R74. The lease never ends, as on a node whose clock has stopped.
 func TestAVerdictWaitsForAConfirmation(t *testing.T) {
 	for name, c := range map[string]struct {
 		leader    int
