@@ -48,7 +48,7 @@ func (c *testCluster) plant(id, value string) {
 // allowAnonymous lets the cluster's own gateway, which has no tokens, serve again beside one that has just started with them.
 func (c *testCluster) allowAnonymous(guarded, adminToken string) {
 	c.t.Helper()
-	c.eventually(http.StatusServiceUnavailable, "GET", "/api/user/count", "")
+	c.awaitGatewayResponse("/api/user/count", "the cluster requires them") // the other gateway records that after its start
 	c.mustTandem("allow-anonymous", "--gateway", guarded, "--token", adminToken)
 	c.eventually(http.StatusOK, "GET", "/api/user/count", "")
 }
