@@ -8,20 +8,37 @@ import (
 
 const unit = int64(time.Second)
 
-func TestProbationDoublesWithEachRelapse(t *testing.T) {
+// lapseTwice records two lapses in close succession, the second at now.
+func lapseTwice(r Record, now int64) Record {
+	return NoteLapse(NoteLapse(r, now-unit/2, now-unit/2, unit), now, now, unit)
+}
+
+func TestProbationDoublesWithEachRelapseAndShrinksAgain(t *testing.T) {
 	var r Record
 	var got []int64
-	for now := unit; len(got) < 6; now = r.Until + unit {
-		r = NoteLapse(r, now, now, unit)
+	for _, calm := range []int64{2, 2, 2, 2, 2, 25, 45} {
+		now := r.Until + calm*unit
+		r = lapseTwice(r, now)
 		got = append(got, (r.Until-now)/unit)
 	}
-	if want := []int64{0, 3, 6, 12, 24, 24}; !slices.Equal(got, want) {
+
+	if want := []int64{3, 6, 12, 24, 24, 12, 3}; !slices.Equal(got, want) {
 		t.Errorf("got probations of %v s, want %v", got, want)
 	}
+}
 
-	calm := r.Until + (forgiveAfter+1)*unit
-	if r = NoteLapse(r, calm, calm, unit); OnProbation(r, calm) {
-		t.Errorf("got %+v, want a lapse after a long calm to be an ordinary fault", r)
+func TestRareLapsesNeitherBeginNorProlongAProbation(t *testing.T) {
+	for _, every := range []int64{2 * unit, 3 * unit, 6 * unit} {
+		longest := lapseTwice(Record{Probation: 24 * unit}, 25*unit)
+		for _, r := range []Record{{}, longest} {
+			until := r.Until
+			for now := 25*unit + every; now < 100*unit; now += every {
+				r = NoteLapse(NoteLapse(r, now, now, unit), now-1, now+unit/10, unit) // each is noticed twice
+			}
+			if r.Until != until || !r.Recurs {
+				t.Errorf("every %d s: got %+v, want recurring lapses and no probation after %d", every/unit, r, until)
+			}
+		}
 	}
 }
 
