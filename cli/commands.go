@@ -76,6 +76,7 @@ type commands struct {
 	AcceptLoss     acceptLossFlags     `cmd:"" help:"Let shards that have lost writes continue from their best copies."`
 	Index          indexCommands       `cmd:"" help:"List, create and drop indexes and unique constraints."`
 	Private        privateCommands     `cmd:"" help:"List, add and remove private attributes, which responses leave out."`
+	AllowOneDisk   allowOneDiskFlags   `cmd:"" help:"Let the shards that wait for a second disk continue on one."`
 	AllowAnonymous allowAnonymousFlags `cmd:"" help:"Let gateways without tokens serve a cluster that has required them."`
 	Aggregator     shared.Aggregator   `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`
 	Version        versionFlags        `cmd:"" help:"Print the version."`
@@ -119,7 +120,7 @@ func grammarOptions(out, log io.Writer) []kong.Option {
 // commandGroups arranges the top-level commands for --help.
 var commandGroups = []struct{ title, names string }{
 	{"Commands for users", "user import export index private"},
-	{"Commands for the cluster", "status nodes purge accept-loss allow-anonymous dev"},
+	{"Commands for the cluster", "status nodes purge allow-one-disk accept-loss allow-anonymous dev"},
 	{"Commands for backups", "backup restore offsite"},
 	{"Commands for the change feed", "changes sink aggregator"},
 	{"Commands for this program", "version completion"},

@@ -41,7 +41,10 @@ type Suffix struct {
 const SuffixOverhead = 56
 
 // SuffixOverLimit says, after a plural subject, why a witness has given up the writes that it stored.
-const SuffixOverLimit = "exceed --witness-mb or the room on its disk, or are older than half of --purge-within"
+const SuffixOverLimit = "exceed --witness-mb, or are older than half of --purge-within"
+
+// WitnessHasNoRoom is why a leader refuses writes until its witness has free space again, or a successor.
+const WitnessHasNoRoom = "the witness's disk is nearly full"
 
 // SuffixesOverLimit returns the indexes of the suffixes that a witness must give up. It picks those whose age, from
 // AgeOf, exceeds half of purgeWithin, unless that is 0. It then adds the largest ones until the rest fit in maxBytes

@@ -60,7 +60,8 @@
 //     the peer's versions yet. An older receiver skips the elements that it does not know.
 //
 // This build supports versions 11 and 12. Version 12 adds the position of a page, authrevision, authrequired, erasures,
-// the operation erase, the cluster's clock with uptime and earliest, urged, survey and the code outdated.
+// the operation erase, the cluster's clock with uptime and earliest, urged, survey, the code outdated, and the named
+// of an ask and the base of a position.
 //
 // A greeting with the role client and the range 7 to 7 is that of the manual's client, which works with every release.
 // It stands for the lowest version that the receiver supports.
@@ -121,8 +122,8 @@
 //	9     counts       -    replica → gw       counts survey
 //	10    list         -    gw → replica       shard offset after limit survey
 //	11    page         crc  replica → gw       shard users more records lastepoch lsn
-//	12    ask          -    leader → backup    shard epoch stream
-//	13    position     -    backup → leader    shard epoch lsn lastepoch
+//	12    ask          -    leader → backup    shard epoch stream named
+//	13    position     -    backup → leader    shard epoch lsn lastepoch base
 //	14    append       crc  leader → backup    shard epoch lsn applied entries befores replaced clock
 //	15    stored       -    backup → leader    shard epoch lsn
 //	16    applied      -    leader → backup    shard epoch lsn
@@ -245,7 +246,8 @@
 //	                        id's xxhash64 (seed 0) and the number of shards
 //	named marker base       unsigned integers that describe a witness's suffix. named is the epoch in which the node
 //	                        became the witness (0 if it has stored nothing). marker is the last epoch in which it had
-//	                        stored up to the end of the leader's log. base is the LSN just before the suffix
+//	                        stored up to the end of the leader's log. base is the LSN just before the suffix.
+//	                        In an ask, a named above 0 makes the receiver the next witness
 //	stream                  unsigned integer: the dialer's number for this connection; later connections have higher ones
 //	users                   unsigned integer: the number of users in the whole shard
 //	lastepoch               unsigned integer: the epoch of the last write in the log, 0 if the log is empty

@@ -162,7 +162,7 @@ func TestHostileBodies(t *testing.T) {
 		"too many views": {"\x9a\x18\x00\xdc\x10\x04" + strings.Repeat("\x01", 4100) +
 			"\x00\x90\x00\x90\x00\xc2\xce\x00\x00\x00\x00",
 			"byte 3: field views: expected 0 to 4096 elements, found 4100"},
-		"position of old": {"\x95\x0d\x00\x01\x01\x01", "byte 0: expected 6 elements for kind 13, found 5"},
+		"position of old": {"\x95\x0d\x00\x01\x01\x01", "byte 0: expected 7 elements for kind 13, found 5"},
 		"no checksum": {"\x98\x0b\x01\x02\x05\xc2\x90\x00\x00",
 			"byte 0: expected 9 elements for kind 11, found 8"},
 		"checksum a number": {"\x99\x0b\x01\x02\x05\xc2\x90\x00\x00\x07", "byte 9: expected a CRC32C as 0xce and 4 bytes"},

@@ -51,7 +51,7 @@ func TestFillingWitnessStartsHealing(t *testing.T) {
 	t.Parallel()
 	plan := planWithoutFailover(t, 3) // all shards must stay in sync from HEALTHY until the last kill
 	plan.Shards = 6
-	plan.Flags = []string{"--alone-after", "never", "--witness-mb", "1"}
+	plan.Flags = []string{"--witness-mb", "1"}
 	c := startPlan(t, plan)
 
 	c.kill(1)

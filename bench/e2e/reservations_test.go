@@ -107,7 +107,7 @@ func (c *testCluster) resolveAfterLoss(users []workload.User, heir workload.User
 func TestReservationsSurviveAWitnessARebuildAScrubAndAMove(t *testing.T) {
 	t.Parallel()
 	// The test wipes db-0, which is safe only if no failover has left its backups out of sync.
-	c := startScrubbing(t, planWithoutFailover(t, scrubLayout.Nodes), "--alone-after", "never")
+	c := startScrubbing(t, planWithoutFailover(t, scrubLayout.Nodes))
 	users := c.withEmails(20)
 
 	// Some of these reservations are stored only by db-0 and by its witness db-2.

@@ -38,7 +38,7 @@ func TestWitnessesAreVisible(t *testing.T) {
 	for i, base := 0, freePorts(t, 3); i < 3; i++ {
 		plan.Metrics = append(plan.Metrics, "127.0.0.1:"+strconv.Itoa(base+i))
 	}
-	plan.Flags = []string{"--alone-after", "never", "--witness-mb", "1", "--heal-after", "never"}
+	plan.Flags = []string{"--witness-mb", "1", "--heal-after", "never"}
 	c := startPlan(t, plan)
 
 	c.awaitAdvice("24 with two replicas")

@@ -41,13 +41,12 @@ func (c *testCluster) awaitWitnessBytes(i int, limit float64) {
 	}
 }
 
-// TestWitnessKeepsASecondCopy takes db-1 down twice. Leaders never time out on a witness here, so a busy machine cannot
-// make a leader continue without one.
+// TestWitnessKeepsASecondCopy takes db-1 down twice.
 func TestWitnessKeepsASecondCopy(t *testing.T) {
 	t.Parallel()
 
 	plan := planWithoutFailover(t, 3) // the test wipes db-0, which is safe only if its backups are in sync
-	plan.Flags = []string{"--alone-after", "never", "--witness-mb", "1", "--heal-after", "never"}
+	plan.Flags = []string{"--witness-mb", "1", "--heal-after", "never"}
 	for i, base := 0, freePorts(t, plan.Nodes); i < plan.Nodes; i++ {
 		plan.Metrics = append(plan.Metrics, fmt.Sprint("127.0.0.1:", base+i))
 	}
@@ -91,4 +90,70 @@ func TestWitnessKeepsASecondCopy(t *testing.T) {
 
 	c.start(1)
 	c.awaitHealthyWith(slices.Concat(small, large, later))
+}
+
+// awaitWitness waits until db-0 leads shard 0 with a witness other than former, and returns that node.
+func (c *testCluster) awaitWitness(former int) (witness int) {
+	c.t.Helper()
+	awaitText(c.t, "the view of shard 0", func() (string, error) {
+		views, err := cluster.AskViews(c.plan.Addrs[0])
+		if err != nil {
+			return "", err
+		}
+		witness = slices.Index(c.plan.Names, views[0].Witness)
+		return fmt.Sprintf("new witness: %t, %+v", witness >= 0 && witness != former, views[0]), nil
+	}, "new witness: true")
+
+	return witness
+}
+
+// TestSuccessorKeepsEveryWrite loses the only disk that has all writes, after a backup and its witness have failed.
+func TestSuccessorKeepsEveryWrite(t *testing.T) {
+	t.Parallel()
+	plan := planWithoutFailover(t, 5) // the test wipes db-0, which is safe only if its other backups are in sync
+	plan.Shards = 5
+	c := startPlan(t, plan)
+
+	c.kill(1)
+	witness := c.awaitWitness(-1)
+	early := named("early", "Ada", 3500) // shard 0 gets more than the leader can send from its memory
+	c.createAll(t, early)
+
+	c.kill(witness)
+	c.awaitWitness(witness)
+	late := named("late", "Grace", 100)
+	c.createAll(t, late)
+
+	c.kill(0)
+	c.wipe(0)
+	c.relaunch(1)
+	c.relaunch(witness) // it may be db-0's other neighbour
+	c.readAll(t, slices.Concat(early, late))
+}
+
+// TestOperatorAllowsOneDisk has a leader that can fill no successor, because it has restarted.
+func TestOperatorAllowsOneDisk(t *testing.T) {
+	t.Parallel()
+	plan := planWithoutFailover(t, 5)
+	plan.Shards = 5
+	c := startPlan(t, plan)
+	if got := c.mustTandem("allow-one-disk"); !strings.Contains(got, "nothing has changed") {
+		t.Errorf("in a healthy cluster: got %q", got)
+	}
+
+	c.kill(1)
+	witness := c.awaitWitness(-1)
+	users := named("user", "Ada", 100)
+	c.createAll(t, users)
+	c.kill(0)
+	c.kill(witness)
+	c.relaunch(0)
+	c.awaitAdvice("db-0 does not serve shards 0", "tandem allow-one-disk")
+
+	awaitText(t, "the count", func() (string, error) {
+		_ = c.tandemCommand("allow-one-disk").Run() // it covers only the shards that have begun to wait
+		got, err := c.ask("GET", "/api/user/count", "")
+		return got.body, err
+	}, `"count":100`)
+	c.awaitAdvice("shards with one replica, on db-0")
 }

@@ -38,7 +38,7 @@ var doubleFaults = map[string]func(r trialRun, v cluster.View) error{
 const doubleAttempts = 5
 
 // errAlone marks an attempt that was abandoned because a leader was storing writes on its own disk only. That is not a
-// bug: on a busy machine, a witness may not respond within --alone-after, and the leader then continues without it.
+// bug: a witness may not respond within an explicit --alone-after, or a backup may need a snapshot.
 var errAlone = errors.New("cannot inject the second fault: a shard has neither an in-sync backup nor a witness")
 
 // IsDouble reports whether a trial kind makes two nodes fail. The latency budget does not apply to such a trial.
@@ -139,8 +139,7 @@ func stopThenLose(r trialRun, v cluster.View) error {
 			return fmt.Errorf("%w: %+v", errAlone, views[v.Shard])
 		}
 
-		// Keep the witness down for up to 1.3 s. That exceeds the default --alone-after of 1 s, so in some trials the
-		// leader continues without a witness.
+		// Keep the witness down for up to 1.3 s. In some trials it returns first, and in others it gets a successor.
 		err = r.site.Do(cluster.Step{Kind: cluster.FaultKill, Node: witness})
 		_ = rig.Sleep(r.ctx, time.Duration(choose(t, 2, 14))*100*time.Millisecond)
 		return err

@@ -219,7 +219,8 @@ func oneReplicaFindings(shards []api.ShardOverview) (findings []api.Finding) {
 
 	for _, p := range pairs {
 		what := fmt.Sprintf("shards with one replica, on %s: %s", p.leader, strings.Join(alone[p], " "))
-		action := "do not stop " + p.leader + " until these shards have two replicas again"
+		action := "do not stop " + p.leader + " until these shards have two replicas again. Their new writes are only on " +
+			"its disk, until " + p.backup + " has caught up or its replicas are rebuilt"
 		findings = append(findings, causedBy(nodeCause(p.backup), degraded(what, action))...)
 	}
 

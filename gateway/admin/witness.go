@@ -76,7 +76,7 @@ func groupWitnessed(shards []api.ShardOverview, served bool) (groups []witnessGr
 		}
 
 		i := slices.IndexFunc(groups, func(g witnessGroup) bool {
-			sameProblem := served || (g.Reason == s.Reason && g.NoTakeover == s.NoTakeover)
+			sameProblem := g.Reason == s.Reason && (served || g.NoTakeover == s.NoTakeover)
 			sameNodes := g.Leader == s.Leader && g.Backup == s.Backup && g.Witness == s.Witness
 			return sameNodes && sameProblem
 		})
@@ -96,6 +96,11 @@ func witnessFindings(groups []witnessGroup) (findings []api.Finding) {
 		what := fmt.Sprintf("%s stores the writes that %s lacks, as the witness of shards %s", g.Witness, g.Backup,
 			g.numbers)
 		action := fmt.Sprintf("do not stop %s or %s until these shards have two replicas again", g.Leader, g.Witness)
+		if g.Reason == shard.WitnessHasNoRoom {
+			what = fmt.Sprintf("%s refuses the writes of shards %s: %s", g.Leader, g.numbers, g.Reason)
+			findings = append(findings, degraded(what, secondDiskAdvice(g)))
+			continue
+		}
 		findings = append(findings, causedBy(nodeCause(g.Backup), degraded(what, action))...)
 	}
 
@@ -113,8 +118,7 @@ func unservedWitnessFindings(groups []witnessGroup) (findings []api.Finding) {
 			f.Action = "start " + g.Leader + " with its data"
 		case !g.UsersUnknown: // the leader responds
 			f.What = fmt.Sprintf("%s does not serve shards %s: %s", g.Leader, g.numbers, g.Reason)
-			f.Action = fmt.Sprintf("make sure that %s or %s runs. %s continues on one replica only after "+
-				"--alone-after, and only while more than half of the nodes run", g.Witness, g.Backup, g.Leader)
+			f.Action = secondDiskAdvice(g)
 		default:
 			f.What = fmt.Sprintf("shards %s wait for their leader %s, or for %s to take over with the writes on the "+
 				"witness %s", g.numbers, g.Leader, g.Backup, g.Witness)
@@ -124,4 +128,11 @@ func unservedWitnessFindings(groups []witnessGroup) (findings []api.Finding) {
 	}
 
 	return findings
+}
+
+// secondDiskAdvice returns the advice for shards whose leader waits for a second disk.
+func secondDiskAdvice(g witnessGroup) string {
+	return fmt.Sprintf("these shards wait for a second disk: make sure that %s or %s runs, and has room. If that is "+
+		"impossible, and more than half of the nodes run, `tandem allow-one-disk` lets %s store new writes on its disk only",
+		g.Witness, g.Backup, g.Leader)
 }

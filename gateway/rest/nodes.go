@@ -163,6 +163,17 @@ func acceptLoss(service *Service, c *call) response {
 	return jsonResponse(result)
 }
 
+// allowOneDisk handles POST /admin/one-disk. The audit log gets the shards.
+func allowOneDisk(service *Service, c *call) response {
+	result, err := admin.AllowOneDisk(clusterOf(service))
+	if err != nil {
+		return problem(api.CodeUnavailable, err.Error())
+	}
+	c.auditID = fmt.Sprintf("shards=%v", result.Shards)
+
+	return jsonResponse(result)
+}
+
 // areShards reports whether a list is not empty, and has only the numbers of a cluster's shards.
 func areShards(list []int, shards int) bool {
 	return len(list) > 0 && slices.Min(list) >= 0 && slices.Max(list) < shards

@@ -49,3 +49,12 @@ type ShardCopy struct {
 	Users        uint64 `json:"users"`
 	WitnessedLSN uint64 `json:"witnessedLsn,omitempty"` // the last write that the node stores as a witness
 }
+
+// OneDiskPath is the route that lets shards continue on one disk.
+const OneDiskPath = "/admin/one-disk"
+
+// OneDisk is the response of OneDiskPath.
+type OneDisk struct {
+	Shards []int         `json:"shards"` // those that were waiting for a second disk
+	Silent []NodeFailure `json:"silent"` // the nodes that did not respond
+}

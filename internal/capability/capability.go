@@ -11,6 +11,7 @@ const (
 	RemovedStores  = 12 // the cluster state records the stores that have left
 	Erasures       = 12 // a shard can have erasures
 	ConfirmedReads = 12 // no node takes a lease for proof, so no takeover waits for a promise
+	Successors     = 12 // another node can replace a witness
 )
 
 // Capabilities of a connection, which has those of the version that it has negotiated. Kinds and fields are those of
@@ -19,6 +20,8 @@ const (
 	PagePositions = 12 // the position in the log that a Page reflects
 	AuthFrames    = 12 // Message.Auth
 	ErasureFrames = 12 // the operation Erase, and the kind Erasures
+
+	SuccessorFrames = 12 // Message.Named in an Ask, and Message.Base in a Position
 
 	ClusterClock = 12 // clocks and deadlines are on the cluster's clock
 	Surveys      = 12 // Message.Survey, Message.Urged, and the code Outdated

@@ -94,7 +94,9 @@ var commands = []command{
 	{name: "FORGET", usage: "FORGET store", args: 1, who: gatewayRole, when: onceStarted, tool: "tandem nodes forget",
 		run: changer(checkStore, stepForget, toDrop), help: "takes a store off the list of removed ones, which purges name"},
 
-	// Accepting a loss.
+	// Accepting a risk or a loss.
+	{name: "ALONE", usage: "ALONE", who: gatewayRole, when: onceStarted, tool: "tandem allow-one-disk", run: handleAlone,
+		help: "lets the shards that this node leads, and that wait for a second disk, continue on one"},
 	{name: "COPIES", usage: "COPIES", who: anyRole, when: onceStarted, long: true, run: handleCopies,
 		help: "the position, users and health of whatever this node has of each shard"},
 	{name: "JUDGE", usage: judgeUsage, args: 3, who: debugRole, when: onceStarted, run: handleJudge,

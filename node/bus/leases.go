@@ -18,7 +18,7 @@ type LeaseLoop struct {
 	Notices  chan []lease.Event                // reports from replicas, for example that a backup has caught up
 	Disk     chan diskhealth.State             // one slot, newest wins: state of disk writes
 	Reads    chan diskhealth.State             // one slot, newest wins: state of file reads
-	Commands chan lease.EventKind              // shutdown steps: lease.LeaveAsked, then lease.GoodbyeAsked
+	Commands chan lease.EventKind              // lease.OneDiskAllowed, or the steps of a shutdown
 	Inspect  chan chan<- map[int]lease.Session // queries the sessions, by peer, without their slices
 	// Probed gets one value for each completed disk probe (see Storage.Probes), in the order of the requests.
 	Probed chan struct{}

@@ -33,12 +33,11 @@ const minAloneAfter = 200 * time.Millisecond
 
 // parseAloneAfter returns the value of --alone-after in ns.
 func parseAloneAfter(text string) (int64, error) {
-	if text == "never" {
+	if text == "never" || text == "" { // an empty environment variable means the default
 		return math.MaxInt64, nil
 	}
 
-	// An empty environment variable means the default, not "no witnesses".
-	d, err := time.ParseDuration(cmp.Or(text, "1s"))
+	d, err := time.ParseDuration(text)
 	if err != nil || (d != 0 && d < minAloneAfter) {
 		return 0, fmt.Errorf("%w: --alone-after: expected 0, never, or a duration of at least %v, found %q",
 			proc.ErrSettings, minAloneAfter, text)

@@ -23,7 +23,7 @@ func TestAloneAfterIsParsed(t *testing.T) {
 		return c, err
 	}
 
-	for text, want := range map[string]time.Duration{"": time.Second, "0": 0, "0s": 0, "200ms": minAloneAfter, "1s": time.Second,
+	for text, want := range map[string]time.Duration{"": math.MaxInt64, "0": 0, "0s": 0, "200ms": minAloneAfter, "1s": time.Second,
 		"1h30m": 90 * time.Minute, "never": math.MaxInt64} {
 		if c, err := parse(text); err != nil || LeaseTiming(c).AloneAfter != int64(want) {
 			t.Errorf("%q: got %d ns, %v; want %v", text, LeaseTiming(c).AloneAfter, err, want)

@@ -6,6 +6,7 @@ import (
 
 	"tandem/internal/host"
 	"tandem/node/bus"
+	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
 )
@@ -14,16 +15,22 @@ import (
 const limitInterval = 250 * time.Millisecond
 
 // RunSuffixLimits makes the witness give up suffixes (the writes that it stores for a shard), the largest first, when
-// together they exceed --witness-mb or the room on the disk. It also gives up any suffix whose age reaches half of
-// --purge-within, because a suffix holds the names and emails of users who may have been deleted since. Halfway to
-// either limit, it asks for healing through LimitsWiring.Pressed.
+// together they exceed --witness-mb. It also gives up any suffix whose age reaches half of --purge-within, because a
+// suffix holds the names and emails of users who may have been deleted since. Halfway to either limit, or to the end of
+// the room on the disk, it asks for healing through LimitsWiring.Pressed. A disk that is nearly full costs no suffix:
+// the witness has its leaders refuse new writes instead (rule R50).
 func RunSuffixLimits(node *bus.Node, loops *bus.Replicas, wiring *LimitsWiring) {
 	for range time.Tick(limitInterval) {
+		noRoom := ""
+		if store.CheckSpace(node.Config.Data, store.Witnessing) != nil {
+			noRoom = shard.WitnessHasNoRoom
+		}
+
 		// A shard stays pressed until it is in sync again.
 		views := node.State.Load().Views
 		pressed := slices.DeleteFunc(slices.Clone(*wiring.Pressed.Load()), func(s int) bool { return views[s].InSync })
 		isWitness := func(v shard.View) bool { return shard.IsWitness(v, node.Self) }
-		if !slices.ContainsFunc(views, isWitness) {
+		if !slices.ContainsFunc(views, isWitness) && noRoom == "" { // no view shows that this node is a successor
 			wiring.Pressed.Store(&pressed)
 			continue
 		}
@@ -39,6 +46,11 @@ func RunSuffixLimits(node *bus.Node, loops *bus.Replicas, wiring *LimitsWiring) 
 				continue
 			}
 
+			if r.Keeping.NoRoom != noRoom {
+				bus.SendEvents(loops, []*replica.Event{{Kind: replica.RoomChanged, Shard: r.Shard, Epoch: r.View.Epoch,
+					Reason: noRoom}})
+			}
+
 			stored += r.Keeping.Suffix.Bytes
 			if !r.Keeping.Full && !replica.HasUnusedSuffix(r) {
 				suffixes = append(suffixes, r.Keeping.Suffix)
@@ -48,10 +60,10 @@ func RunSuffixLimits(node *bus.Node, loops *bus.Replicas, wiring *LimitsWiring) 
 		}
 
 		room := bus.Room(wiring.DB, wiring.Reclaimable) // besides what is stored; negative if the disk is short
-		maxBytes := min(int64(node.Config.WitnessMB<<20), max(0, stored+room))
+		maxBytes := int64(node.Config.WitnessMB << 20)
 		purgeWithin := int64(node.Config.PurgeWithin)
 
-		for _, i := range shard.SuffixesOverLimit(suffixes, ages, maxBytes/2, purgeWithin/2) {
+		for _, i := range shard.SuffixesOverLimit(suffixes, ages, min(maxBytes, max(0, stored+room))/2, purgeWithin/2) {
 			pressed = append(pressed, events[i].Shard)
 		}
 		slices.Sort(pressed)

@@ -54,6 +54,10 @@ func NoteSync(p Peak, took, now int64) Peak {
 	return Raise(p, took-quickSync, now)
 }
 
+// IsMerelySlow reports whether a disk that is late still finishes its syncs, given how long the recent ones took. One
+// that hangs finishes none, so its peak stays low, or fades.
+func IsMerelySlow(took int64) bool { return took > 8*quickSync }
+
 // ForSync returns the time to allow for a sync, given how long the recent ones took.
 func ForSync(took int64) int64 { return delaysPerSync * took }
 

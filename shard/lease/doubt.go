@@ -16,21 +16,24 @@ func staysDoubtful(s *Share, v shard.View, self int) bool {
 	return s.Doubtful && canCompare && !readmitted
 }
 
-// resolveDoubts ends the doubt of each replica whose log is at least as long as the one that the peer's ping reports.
-func resolveDoubts(p *Session, e *Event) {
+// compareEnds compares the logs of a restarted node with those that the peer's ping reports. A log that is at least as
+// long is no longer doubtful. If a leader's is longer, its backup has lost writes (rule R24).
+func compareEnds(p *Session, e *Event) {
 	if ignoresPing(p, e) {
 		return
 	}
 
 	for i := range p.Shares {
 		s := &p.Shares[i]
-		if !s.Doubtful {
-			continue
-		}
-
 		for _, last := range e.LastEntries {
-			if last.Shard == s.Shard && last.Epoch == s.View.Epoch {
-				s.Doubtful = shard.ComparePositions(last.At, s.Last) > 0
+			if last.Shard != s.Shard || last.Epoch != s.View.Epoch {
+				continue
+			}
+
+			order := shard.ComparePositions(last.At, s.Last)
+			s.Doubtful = s.Doubtful && order > 0
+			if s.Restarted && order < 0 {
+				s.Lacked = s.Last
 			}
 		}
 	}

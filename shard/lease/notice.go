@@ -51,6 +51,9 @@ func onNotice(p *Session, e *Event, out []Effect) []Effect {
 
 	case shard.WitnessLate, shard.WitnessSilent, shard.WitnessFailed, shard.SnapshotNeeded:
 		out = onWitnessNotice(p, s, e, out)
+
+	case shard.SuccessorFilled, shard.SuccessorFailed:
+		onSuccessorNotice(p, s, e)
 	}
 
 	return out

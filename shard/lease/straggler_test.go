@@ -1,10 +1,12 @@
 package lease
 
 import (
+	"math"
 	"slices"
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/diskhealth"
 )
 
 // ward runs the sessions of node 0, whose shard 0 has its other replica on node 1. Node 2 is the third node.
@@ -263,6 +265,52 @@ func TestOnlyPausesThatBothNodesHaveAreIgnored(t *testing.T) {
 	for _, want := range []Symptom{SlowNetwork, Pauses} {
 		if w.run(1500); SymptomOf(w.sessions[1]) != want {
 			t.Errorf("at %d ms: got %q, want %q", w.now/ms, SymptomOf(w.sessions[1]), want)
+		}
+	}
+}
+
+// Rule R12.
+func TestNeededNodeIsOutrunOnlyIfItsDiskHangs(t *testing.T) {
+	for _, c := range []struct {
+		sync, backupTrip int64
+		want             bool
+	}{{300 * ms, 0, true}, {300 * ms, -1, false}, {0, -1, true}} {
+		w := newWard(inSync)
+		w.trips[1] = c.backupTrip
+		w.run(500)
+		w.step(2, Event{Kind: DiskChanged, Disk: diskhealth.Stalled})
+
+		ping := Event{Kind: PingReceived, At: w.now, Now: w.now, Start: 2, Store: 7, Faster: true, Sync: c.sync}
+		CompleteEvent(w.sessions, 2, &ping)
+		_, out := Step(*w.sessions[2], &ping, nil)
+		if got := slices.ContainsFunc(out, func(fx Effect) bool { return fx.Kind == Outrun }); got != c.want {
+			t.Errorf("%+v: got the opposite", c)
+		}
+	}
+}
+
+// Rule R12.
+func TestNewViewDoesNotDelayTheDropOfASuspendedBackup(t *testing.T) {
+	w := newWard(inSync)
+	w.pings[1].Unhealthy, w.trips[1] = true, 10_000*ms
+	w.run(60)
+	w.learn(shard.View{Epoch: 2, Backup: 1, InSync: true})
+	w.sessions[1].Version = shard.NewestVersion
+
+	if w.run(70); !proposesDrop(&w.sessions[1].Shares[0]) {
+		t.Errorf("got %+v, want the backup dropped", w.sessions[1].Shares[0])
+	}
+}
+
+// Rule R50. The longest duration must not overflow, whatever the lag.
+func TestOnlyAnOperatorEndsTheDefaultWaitForASecondDisk(t *testing.T) {
+	const now = 3600_000 * ms
+	for allowedAt, want := range map[int64]bool{0: false, 1000 * ms: false, 3000 * ms: true} {
+		p := Session{Timing: DefaultTiming(), OneDiskAllowedAt: allowedAt}
+		p.Timing.AloneAfter, p.WholeLag.Message = math.MaxInt64, 50*ms
+
+		if got := waitedOut(&p, 2000*ms, now); got != want {
+			t.Errorf("a wait since 2 s, and an operator's consent at %d ms: got %t", allowedAt/ms, got)
 		}
 	}
 }

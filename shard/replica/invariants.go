@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+
+	"tandem/shard"
 )
 
 // CheckStep checks the invariants that are documented at the fields of State, and returns the first violation. before
@@ -29,6 +31,7 @@ func checkView(before, after *State) error {
 	v := after.View
 	changed := v != before.View
 	becameLearner := before.Standing != Learning && after.Standing == Learning
+	becameSuccessor := !isWitness(before) && v.Witness == shard.Witness{Node: after.Self, Named: v.Epoch + 1}
 
 	switch {
 	case before.Known && !after.Known:
@@ -39,7 +42,7 @@ func checkView(before, after *State) error {
 		return fmt.Errorf("view %+v is invalid on node %d: it must name two different nodes", v, after.Self)
 	case after.Learner != nil && v.Leader != after.Self:
 		return fmt.Errorf("R31: node %d fills a learner in view %+v, but only a leader may", after.Self, v)
-	case changed && v.Epoch <= before.View.Epoch && !becameLearner:
+	case changed && v.Epoch <= before.View.Epoch && !becameLearner && !becameSuccessor:
 		return fmt.Errorf("the view changed from %+v to %+v, but a new view must have a higher epoch", before.View, v)
 	case changed && (after.LeaseUntil != 0 || after.Confirmed != 0):
 		return fmt.Errorf("R3: the replica kept its lease when it entered epoch %d, but a lease is valid for one epoch only", v.Epoch)

@@ -31,6 +31,7 @@ type Keeping struct {
 	Aside   bool  // the suffix may be the last copy of its writes, so it must be set aside instead of erased
 
 	Full    bool         // the suffix is too large or too old, so the leader must continue without it
+	NoRoom  string       // why the leader must accept no new writes for now; "" if the disk has room (rule R50)
 	Fetcher shard.Caller // the backup's fetch request, which waits until Sealed; nil if there is none
 	From    uint64       // the LSN at which the requesting backup's log ends
 
@@ -86,7 +87,7 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 	switch {
 	case !stored:
 		return out
-	case nothingElse && !isWitness(r):
+	case nothingElse && (!isWitness(r) || fate == shard.SetAside):
 		r.Copy = CopyEmpty
 		return dropCopy(r, fate, out)
 	}
@@ -150,6 +151,8 @@ func onSuffixEvent(r *State, e *Event, out []Effect) []Effect {
 		k.Sealed = true
 	case SuffixFull:
 		k.Full = true
+	case RoomChanged:
+		k.NoRoom = e.Reason
 	case FetchAsked:
 		if e.Caller == r.Backing.Upstream { // the leader is repairing its backup, which needs no seal (rule R58)
 			return append(out, Effect{Kind: ShareSuffix, Caller: e.Caller, Epoch: e.Epoch, LSN: e.LSN, Suffix: new(k.Suffix)})
@@ -223,12 +226,12 @@ func extendSuffix(r *State, e *Event, out []Effect) []Effect {
 
 // serveSuffix responds to the leader's position request, and to the backup's request for the suffix.
 // Both responses wait until the disk has synced all changes. A suffix that is corrupt, too large or too old is reported
-// to the leader as an error, never as empty.
+// to the leader as an error, never as empty. A disk that refuses writes is no such error, because it may recover.
 func serveSuffix(r *State, now int64, out []Effect) []Effect {
 	k := r.Keeping
 	b := &r.Backing
 
-	failure := r.Log.DiskError
+	failure := ""
 	switch {
 	case r.Damage.Reason != "":
 		failure = "the writes that it stores as a witness are corrupt: " + r.Damage.Reason
@@ -246,13 +249,19 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 		b.PositionOwedTo = nil
 		out = abandonSnapshot(r, out)
 		b.Receiving = NothingYet
+		b.ToldNoRoom = ""
 		if failure == "" {
-			out = append(out, Effect{Kind: SendPosition, Caller: b.Upstream, Epoch: r.View.Epoch, LSN: k.Suffix.End})
+			out = append(out, Effect{Kind: SendPosition, Caller: b.Upstream, Epoch: r.View.Epoch, LSN: k.Suffix.End,
+				Base: k.Suffix.Base})
 		}
 	}
 	if b.Upstream != nil && failure != "" {
 		out = append(out, streamError(r, b.Upstream, shard.DiskError, failure))
 		b.Upstream = nil
+	}
+	if b.Upstream != nil && b.ToldNoRoom != k.NoRoom {
+		b.ToldNoRoom = k.NoRoom
+		out = append(out, streamError(r, b.Upstream, shard.Stuck, k.NoRoom))
 	}
 
 	// Respond to the backup, once the suffix can no longer change (rule R46).

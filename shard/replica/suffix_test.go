@@ -194,6 +194,18 @@ func TestUnusedSuffixIsDroppedLater(t *testing.T) {
 	}
 }
 
+// Rule R74. After an accepted loss, the suffix may have the only copy of its writes.
+func TestSuffixIsSetAsideWhenNamedAgainAfterALoss(t *testing.T) {
+	readmitted := Event{Kind: ViewLearnt, Now: 2, Learnt: &NewView{View: shard.View{Epoch: 3, Backup: 1, InSync: true}}}
+	namedAgain := Event{Kind: ViewLearnt, Now: 3, Learnt: &NewView{Tenure: shard.Tenure{Unbroken: 4},
+		View: shard.View{Epoch: 6, Backup: 1, Witness: shard.Witness{Node: 2, Named: 6}}}}
+
+	r, effects := drive(askedWitness(), toWitness(0, 3, 0, 1), readmitted, namedAgain)
+	if fx := lastEffect(t, effects, Drop); !fx.Aside || r.Keeping.Suffix.Named != 0 || r.Copy != CopyInUse {
+		t.Errorf("got the effect %+v and the state %+v, want the files set aside and an empty suffix", fx, r.Keeping)
+	}
+}
+
 // Rule R102. Only a marker shows where the leader's log ends.
 func TestAnEmptySuffixCompletesNoDoubtfulLog(t *testing.T) {
 	for doubtful, want := range map[bool]shard.SuffixFit{false: shard.LogComplete, true: shard.LogLacks} {

@@ -109,6 +109,9 @@ func (w *simWorld) checkSessionEffect(n *simNode, fx *lease.Effect) {
 func (w *simWorld) checkCutover(m *simMove) {
 	leader, learner := w.nodes[m.view.Leader], w.nodes[m.learner]
 	assigned, stored := leader.replicas[m.shard].Leading.Sequenced, learner.disk.shards[m.shard].last
+	if shard.Witnessed(m.view) { // the pending writes wait for the next view
+		assigned = leader.replicas[m.shard].Log.Submitted
+	}
 
 	switch {
 	case w.newest().Views[m.shard] != m.view: // the view has changed, so the proposal cannot succeed

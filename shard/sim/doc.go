@@ -29,6 +29,9 @@
 // follows the status's advice. recovery_check_test.go lists their further checks. lastcopy_test.go has scripts
 // of such faults that put a shard's best copy at risk.
 //
+// With the option successor, a backup and then its witness fail among four to seven nodes, and a third event often
+// meets the filling of another witness (successor_test.go).
+//
 // # Clocks
 //
 // In all runs, clocks drift by up to 5%, and half of the pauses stop the node's clock. In every mode, a quarter of the
@@ -50,7 +53,7 @@
 //     and LSN has one view and one content.
 //   - Each write leaves the fields, attributes and times that an independent model computes.
 //   - Either replica plus a witness's suffix has every served write, and no abandoned write can return. A sealed
-//     witness stores, acks and grants nothing.
+//     witness stores, acks and grants nothing. No leader continues on one disk while a second copy could return.
 //   - No replica can reveal a read from after a later leader began to serve. No survey misses a decided view.
 //   - Each stored index has exactly the records of its users. The ranges of a field index that a query reads have a
 //     record of every user whom it selects.
@@ -78,7 +81,8 @@
 //
 // A request may be late if all disks or CPUs are slow, if it meets both a fault and a cutover or a changed constraint,
 // or if it needs several steps on a slow or stalled disk, or after a lost race, or in the first second of a cluster if
-// the fault keeps a node from starting. One fault may leave a shard on one disk if it destroys a replica. A shard
+// the fault keeps a node from starting. One fault may leave a shard on one disk if it destroys a replica. Several
+// may also if a suffix exceeds its limits, or if the backup needs a snapshot. A shard
 // skips checks after more faults than the protocol tolerates, or after a silent or accepted loss. The other shards are
 // still checked, except for unique values, which span them all. exemptions_test.go names each case, with the share of
 // runs above which the simulator fails.

@@ -22,9 +22,12 @@ const (
 	lateSteps      exemption = "late: the steps for a unique value wait for a slow or stalled disk"
 )
 
-// Shards that may be on one disk after a single fault.
+// Shards that may be on one disk without an operator's consent. Only the first may follow a single fault.
 const (
-	aloneAfterLoss exemption = "one disk: a replica's data is lost"
+	aloneAfterLoss   exemption = "one disk: a replica's data is lost"
+	aloneAfterFaults exemption = "one disk: one of many faults has destroyed a replica or a suffix"
+	aloneAtLimit     exemption = "one disk: a suffix exceeds the witness's limits"
+	aloneForSnapshot exemption = "one disk: the backup has an abandoned write, and needs a snapshot"
 )
 
 // Shards whose logs are not checked at the end.
@@ -49,29 +52,32 @@ const (
 // and without them. It refers to the runs of the same kind, with one fault or with many.
 // Each is about twice the highest share that a long search shows.
 var maxShare = map[exemption]struct{ product, other float64 }{
-	lateInStall:    {5, 13},
-	lateRejection:  {0.5, 1},
-	lateInCutover:  {1, 1},
-	lateAtStart:    {0.5, 0.5},
-	lateConstraint: {3, 3},
-	lateAfterRace:  {16, 16},
-	lateSteps:      {2, 4},
-	aloneAfterLoss: {28, 28},
-	corruptCopies:  {2, 9},
-	wipedCopy:      {0.5, 6},
-	unusableSuffix: {0.5, 0.5},
-	staleTakeover:  {0.5, 1},
-	divergence:     {2, 8},
-	strandedBackup: {0.5, 6},
-	highBase:       {10, 2},
-	silentLoss:     {24, 24},
-	acceptedLoss:   {22, 50},
-	unnoticedLoss:  {0.5, 0.5},
+	lateInStall:      {5, 13},
+	lateRejection:    {0.5, 1},
+	lateInCutover:    {1, 1},
+	lateAtStart:      {0.5, 0.5},
+	lateConstraint:   {3, 3},
+	lateAfterRace:    {16, 16},
+	lateSteps:        {2, 4},
+	aloneAfterLoss:   {28, 28},
+	aloneAfterFaults: {80, 0},
+	aloneAtLimit:     {16, 0},
+	aloneForSnapshot: {20, 0},
+	corruptCopies:    {2, 9},
+	wipedCopy:        {0.5, 6},
+	unusableSuffix:   {0.5, 0.5},
+	staleTakeover:    {0.5, 1},
+	divergence:       {2, 8},
+	strandedBackup:   {0.5, 6},
+	highBase:         {10, 2},
+	silentLoss:       {24, 24},
+	acceptedLoss:     {22, 50},
+	unnoticedLoss:    {0.5, 0.5},
 }
 
 // limitOf returns the max percentage of the runs with the given options that may use an exemption.
 func limitOf(e exemption, o options) float64 {
-	if e == acceptedLoss && o.has(lastCopy) { // nearly every script ends in one
+	if (e == acceptedLoss || e == aloneAfterFaults) && o.has(lastCopy) { // nearly every script destroys data
 		return 100
 	}
 	if e == acceptedLoss && o.has(withSlowness) { // a repair takes longer, so the next fault more often meets it

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"math"
 	"slices"
 	"testing"
 
@@ -36,12 +35,9 @@ const unattendedFor = 1500 * ms
 
 func planLastCopy(p plan, seed uint64) plan {
 	p.activity = lastCopyScripts[seed%uint64(len(lastCopyScripts))]
-	p.heals = slices.Contains([]activity{resumesBesideCorrupt, resumesAfterSalvage, resumesAfterPromote}, p.activity)
+	p.heals = slices.Contains([]activity{resumesBesideCorrupt, resumesAfterSalvage, resumesAfterPromote, oppositeNodesFail}, p.activity)
 	p.layout, p.slots = shard.Layout{Nodes: 5, Shards: 5}, 8
-	p.slow, p.aloneAfter = slices.Repeat([]int64{2 * ms}, p.slots), 1000*ms
-	if p.activity == oppositeNodesFail { // the shards must find witnesses
-		p.heals, p.aloneAfter = true, math.MaxInt64
-	}
+	p.slow, p.aloneAfter = slices.Repeat([]int64{2 * ms}, p.slots), never
 
 	return p
 }

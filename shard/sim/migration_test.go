@@ -55,7 +55,7 @@ func (w *simWorld) runMigration() {
 
 	w.await("R22: a majority did not serve after the migration", func() bool {
 		for s, v := range w.newest().Views {
-			if !w.serves(w.nodes[v.Leader], s) {
+			if !w.serves(w.nodes[v.Leader], s) && !w.awaitsComparison(s, v) {
 				return false
 			}
 		}

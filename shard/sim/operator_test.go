@@ -24,6 +24,12 @@ func (w *simWorld) followAdvice() {
 			acted = w.attendShard(s) || acted
 		}
 	}
+	for _, v := range w.newest().Views {
+		isGivenUp := func(node int) bool { return w.nodes[node].dead || w.nodes[node].unwanted }
+		if shard.Witnessed(v) && isGivenUp(v.Witness.Node) && isGivenUp(v.Backup) {
+			w.allowOneDisk()
+		}
+	}
 	recovering := slices.ContainsFunc(w.recovery.shards, func(k simStake) bool { return k.dueSince > 0 })
 	if acted && w.chance(80) || recovering && w.recovery.patient {
 		return

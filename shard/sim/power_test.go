@@ -18,7 +18,7 @@ const (
 func planPowerFailure(p plan, seed uint64) plan {
 	p.activity = []activity{garbledWrite, garbledWrite, cleanOutage}[seed%3]
 	p.slots = p.layout.Nodes
-	p.aloneAfter = 1000 * ms
+	p.aloneAfter = never
 
 	return p
 }

@@ -39,21 +39,21 @@ const (
 // rareRuns has a run for each situation.
 var rareRuns = map[rare]run{
 	displacerLosesRaft:   {options: product, seed: 218},
-	repairOfDeposed:      {options: withResize, seed: 137286},
+	repairOfDeposed:      {options: withResize, seed: 292733975779219526},
 	corruptBeforeCommand: {options: noWitness, seed: 202661983231696826},
 	takeoverMeetsItself:  {options: withUniqueArrays, seed: 31525197391593591},
 	lossOnAddedNode:      {options: withRecovery, seed: 117093590311692286},
 	emptySuffixReturns:   {options: product, seed: 35586},
 	strandedWithoutViews: {options: noWitness, seed: 189151184349561068},
 	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 49541437559694498},
-	requestAfterTrigger:  {options: withResize, seed: 3855081281029172893},
+	requestAfterTrigger:  {options: withResize | upgrade, seed: 135107988821143197},
 	corruptAsFormerGoes:  {options: lastCopy, seed: 499},
-	nearlyFullBlocker:    {options: withHealing, seed: 225181857396742280},
+	nearlyFullBlocker:    {options: withHealing, seed: 153124263358814344},
 	fullBlocker:          {options: withHealing, seed: 158684},
 	leftoverOnWitness:    {options: withResize, seed: 18016201578294046},
-	stepsAfterStall:      {options: withUniqueArrays, seed: 4503599627370665},
+	stepsAfterStall:      {options: withUniqueArrays, seed: 72057594037928105},
 	manyWitnessedBatches: {options: withUniqueArrays, seed: 4503599627370532},
-	emptiedSuffixOnDisk:  {options: slow, seed: 279223176896970828},
+	emptiedSuffixOnDisk:  {options: slow, seed: 409827566090715212},
 	copyBeforeRecovery:   {options: product, seed: 24378},
 }
 

@@ -218,6 +218,7 @@ func (w *simWorld) watchShards() {
 		if n.cramped && w.works(n) {
 			w.yieldRoom(n)
 		}
+		w.reportRoom(n, n.cramped && w.seed%2 == 1)
 	}
 
 	majority := w.hasMajority(w.works)
@@ -265,6 +266,10 @@ func (w *simWorld) awaitHealth() {
 	}
 	if w.failure != "" || w.hasUnique() { // probeValues writes then
 		return
+	}
+
+	if w.plan.clocks.every > 0 { // a gateway that has just resumed must first learn the cluster's clock
+		w.until(w.now + 500*ms)
 	}
 
 	w.plan.budget = 2 * latencyBudget // a takeover may just be ending

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -74,7 +73,7 @@ func planRecovery(o options, seed uint64, rng *rand.Rand) plan {
 		slow:       slices.Repeat([]int64{2 * ms}, nodes+3),
 		near:       drawOne[uint64](rng, 1, replica.NearEnd),
 		shortLog:   rng.IntN(2) == 0,
-		aloneAfter: drawOne(rng, 1000*ms, 1000*ms, math.MaxInt64),
+		aloneAfter: drawOne(rng, 1000*ms, never, never),
 		activity:   drawOne(rng, serving, serving, founding, moving, moving, moving, rebuilding, rebuilding, checking),
 	}
 	if o.has(noWitness) {
@@ -314,12 +313,27 @@ func (w *simWorld) corruptCopy(n *simNode, s, unreadable int) {
 	w.on(n, w.delay(20*ms), func() { w.detectCorruption(n, s) })
 }
 
-// yieldRoom makes a nearly full node give up its WAL and its suffixes.
+// yieldRoom makes a nearly full node give up its WAL. In half of the runs its suffixes reach their limit too, and in
+// the others it asks for no new writes.
 func (w *simWorld) yieldRoom(n *simNode) {
 	for s, d := range n.disk.shards {
 		d.purged = len(d.wal)
-		if v := n.replicas[s].View; shard.IsWitness(v, n.number) && len(d.kept) > 0 {
+		if v := n.replicas[s].View; shard.IsWitness(v, n.number) && len(d.kept) > 0 && w.seed%2 == 0 {
 			w.step(n, &replica.Event{Kind: replica.SuffixFull, Shard: s, Epoch: v.Epoch})
+		}
+	}
+}
+
+// reportRoom tells the witnesses on a node whether its disk is nearly full.
+func (w *simWorld) reportRoom(n *simNode, nearlyFull bool) {
+	reason := ""
+	if nearlyFull {
+		reason = shard.WitnessHasNoRoom
+	}
+
+	for s, r := range n.replicas {
+		if n.up && !n.paused && r.Keeping != nil && r.Keeping.NoRoom != reason && shard.IsWitness(r.View, n.number) {
+			w.step(n, &replica.Event{Kind: replica.RoomChanged, Shard: s, Epoch: r.View.Epoch, Reason: reason})
 		}
 	}
 }

@@ -81,8 +81,14 @@ func (w *simWorld) sendCatchUp(n *simNode, s, peer int, fx *replica.Effect, ages
 		w.step(n, &replica.Event{Kind: replica.RepairFailed, Shard: s, Node: peer, Stream: fx.Stream, Epoch: fx.Epoch})
 		return
 	}
-	w.toBackup(n, peer, fx.Stream, replica.Event{Kind: replica.AgesCame, Shard: s, Epoch: fx.Epoch, Ages: ages},
-		replica.Event{Kind: replica.EntriesCame, Shard: s, Epoch: fx.Epoch, Entries: entries})
+	if fx.AsSuffix {
+		w.counters["witness: a successor is filled from the WAL"]++
+		w.toBackup(n, peer, fx.Stream, replica.Event{Kind: replica.WitnessAsked, Shard: s, Epoch: fx.Epoch, LSN: fx.LSN - 1,
+			LastEpoch: fx.LastEpoch, Entries: entries})
+	} else {
+		w.toBackup(n, peer, fx.Stream, replica.Event{Kind: replica.AgesCame, Shard: s, Epoch: fx.Epoch, Ages: ages},
+			replica.Event{Kind: replica.EntriesCame, Shard: s, Epoch: fx.Epoch, Entries: entries})
+	}
 	w.step(n, &replica.Event{Kind: replica.RepairSent, Shard: s, Node: peer, Stream: fx.Stream, Epoch: fx.Epoch,
 		LSN: entries[len(entries)-1].LSN})
 }

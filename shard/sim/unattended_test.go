@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"math"
 	"slices"
 
 	"tandem/shard"
@@ -26,9 +25,7 @@ func planUnattended(p plan, seed uint64) plan {
 	p.activity = stories[seed%uint64(len(stories))]
 	p.slots = p.layout.Nodes
 	p.heals = p.activity == longOutage || p.activity == lossInMove
-	if !p.heals { // a stale witness would otherwise leave its leader alone, which is no subject here
-		p.aloneAfter = math.MaxInt64
-	}
+	p.aloneAfter = never
 
 	return p
 }

@@ -39,12 +39,12 @@ func planScript(p plan, name script) plan {
 	p.script, p.faults, p.triggers = name, nil, nil
 	p.lossy, p.late, p.lateStates, p.lateFrames, p.shortLog = 0, 2*ms, 0, 0, false
 	p.slow = slices.Repeat([]int64{2 * ms}, maxSimNodes)
-	p.aloneAfter, p.length, p.reads = untilHealed, 2500*ms, min(p.reads, 0.6)
+	p.aloneAfter, p.length, p.reads = never, 2500*ms, min(p.reads, 0.6)
 	switch name {
 	case witnessLost: // with the backup down too, Raft needs 5 nodes to replace the witness's store
 		p.layout.Nodes = 5
 	case neighboursGone:
-		p.layout.Nodes, p.aloneAfter = 5, 500*ms
+		p.layout.Nodes, p.aloneAfter = 5, 200*ms // too soon for a successor
 	case leaderRestarts, majorityLost:
 		p.layout.Nodes, p.aloneAfter, p.length = 3, 1000*ms, 4000*ms
 	}
@@ -111,7 +111,7 @@ func (w *simWorld) runScript() {
 
 	w.kill(q, untilHealed)
 	w.when(witnessed, func() {
-		w.after(w.delay(100*ms), func() {
+		w.after(w.plan.secondFaultAfter+w.delay(100*ms), func() {
 			if v := view(); shard.Witnessed(v) && !w.loadEnded {
 				w.counters["witness script: "+string(w.plan.script)]++
 				w.continueScript(v, p, q, w.nodes[v.Witness.Node])
@@ -148,6 +148,10 @@ func (w *simWorld) continueScript(v shard.View, p, q, k *simNode) {
 	view := func() shard.View { return w.newest().Views[0] }
 	part := func(a, b *simNode) { w.cut[a.number][b.number], w.cut[b.number][a.number] = true, true }
 
+	if w.options.has(successor) {
+		w.runSuccessorScript(v, p, q, k)
+	}
+
 	switch w.plan.script {
 	case sealedWitness:
 		part(p, k)
@@ -165,8 +169,8 @@ func (w *simWorld) continueScript(v shard.View, p, q, k *simNode) {
 
 	case witnessRestart:
 		w.kill(k, w.delay(300*ms))
-		renewed := func() bool { return view().Epoch > v.Epoch && view().Witness == v.Witness && w.serves(p, 0) }
-		w.expect(1500*ms, "R46, R50: the leader did not serve with its restarted witness again", renewed)
+		renewed := func() bool { return view().Epoch > v.Epoch && shard.Witnessed(view()) && w.serves(p, 0) }
+		w.expect(1500*ms, "R46, R50: the leader did not serve with a witness again", renewed)
 		w.when(renewed, func() {
 			w.after(w.delay(200*ms), func() {
 				p.disk.shards[0].purged = len(p.disk.shards[0].wal)
@@ -188,7 +192,7 @@ func (w *simWorld) continueScript(v shard.View, p, q, k *simNode) {
 		if w.chance(50) {
 			w.wipeWitnessed(k, w.delay(50*ms))
 		} else {
-			k.disk.shards[0].corrupt = true
+			k.disk.shards[0].corrupt, w.ledgers[0].corrupted = true, true
 			w.on(k, 1, func() { w.detectCorruption(k, 0) })
 		}
 		w.expect(1500*ms, "R49: the naming of a witness without its suffix did not end", func() bool { return view().Witness != v.Witness })

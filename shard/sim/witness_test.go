@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -18,6 +19,9 @@ const (
 )
 
 var witnessFaults = []fault{stallThenDeath, lostLeaderDisk, witnessCrash, witnessedCrash, witnessFull, witnessWiped}
+
+// never is the default of --alone-after.
+const never int64 = math.MaxInt64
 
 const (
 	witnessNamed  trigger = "a witness is named"
@@ -41,7 +45,7 @@ func planCluster(o options, seed uint64, drawn plan) plan {
 		return drawn
 	}
 
-	drawn.aloneAfter = drawOne(rng, 300*ms, 1000*ms, 1000*ms, 60_000*ms)
+	drawn.aloneAfter = drawOne(rng, 300*ms, never, never, never)
 	p := planResize(seed, drawn)
 	switch keepsFaults := rng.IntN(4) == 0; {
 	case p.resizes:
@@ -187,6 +191,8 @@ func nextViewName(old, v shard.View) string {
 		return "the backup is readmitted"
 	case shard.Alone(v):
 		return "the leader goes on alone"
+	case v.Witness != old.Witness:
+		return "a successor is named"
 	case v.Leader != old.Leader:
 		return "the backup takes over"
 	}

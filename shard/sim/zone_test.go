@@ -16,7 +16,7 @@ func planZones(p plan, rng *rand.Rand) plan {
 
 	p.layout = shard.Layout{Nodes: p.slots - drawOne(rng, 0, 0, 1, 3), Shards: 2 * p.slots}
 	p.slow = slices.Repeat([]int64{2 * ms}, p.slots)
-	p.aloneAfter, p.activity = 1000*ms, serving
+	p.aloneAfter, p.activity = never, serving
 
 	return p
 }

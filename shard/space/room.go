@@ -15,7 +15,7 @@ const (
 
 // Room returns how many more bytes of optional data fit on a disk with the given free and total bytes. If the result is
 // negative, that much optional data must be given up. Data is optional if a node can serve without it: WAL that is kept
-// for a peer, a spare segment, a witness's suffix, or a snapshot that is being received beside the old copy.
+// for a peer, a spare segment, or a snapshot that is being received beside the old copy.
 //
 // Optional data leaves an eighth of the disk free, within the bounds above, but never more than a third. A file system
 // that reports no size sets no limit.

@@ -65,7 +65,7 @@ func TestNextStep(t *testing.T) {
 		{name: "a repair whose backup is gone", change: witnessed(shard.SlotActive), presence: [5]Presence{0: Gone},
 			want: PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},
 		{name: "a repair whose witness is gone", change: witnessed(shard.SlotActive), presence: [5]Presence{2: Gone},
-			want: PlannerStep{Entry: entryNumbers(EntryWitness, 0, 5, 6, 1, 0, 0, 0, 0)}},
+			want: PlannerStep{Waiting: "shard 0 is being repaired on a"}},
 		{name: "the leaving backup may be a straggler", change: witnessed(shard.SlotLeaving),
 			want: PlannerStep{Entry: entryNumbers(EntryLearner, 0, 5, 3)}},
 		{name: "the only replica is gone", change: handedOver(false), presence: [5]Presence{1: Gone},
@@ -121,18 +121,6 @@ func TestNoStepIsDueWhileACancelledStoreIsInRaft(t *testing.T) {
 		c.Conf = &raftpb.ConfState{Learners: learners}
 		if got := isStepDue(&c, c.nextPlannerStep); got != want {
 			t.Errorf("with the Raft learners %x: got %t", learners, got)
-		}
-	}
-}
-
-// Rule R37.
-func TestAMoveEndsWhenItsWitnessIsGone(t *testing.T) {
-	state := State{Views: []shard.View{{Epoch: 2, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}}}
-	state.Topology.Targets, state.Topology.Learners = [][2]int{{0, 3}}, []int{3}
-
-	for witness, want := range map[Presence]bool{Present: false, Gone: true} {
-		if got := mustRemoveLearner(&state, 0, []Presence{Present, Gone, witness, Present}); got != want {
-			t.Errorf("the witness's presence %v: got an end %t, want %t", witness, got, want)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -64,11 +65,16 @@ func applyWitness(state State, numbers []uint64) (State, error) {
 		p := readProposal(r)
 		node, named := next(r), next(r)
 
-		// If the proposed witness has been removed from the cluster, accept the view without a witness. Rejecting it
-		// would block the shard, because the proposer repeats the same proposal until the view changes.
+		// If the proposed witness has been removed from the cluster, only renew the view; earlier protocols accepted it
+		// without a witness. A rejection would block the shard, because the proposer waits for the view to change.
 		hasMember := node < uint64(len(state.Members)) && state.Members[node] != 0
-		if hasMember && named != 0 {
+		switch {
+		case named == 0:
+		case hasMember:
 			p.View.Witness = shard.Witness{Node: int(node), Named: named}
+		case state.Version >= capability.Successors && p.Shard >= 0 && p.Shard < len(state.Views):
+			p.View = state.Views[p.Shard]
+			p.View.Epoch = p.Epoch + 1
 		}
 		proposals = append(proposals, p)
 	}
@@ -111,11 +117,29 @@ func Decide(views []shard.View, proposals []shard.Proposal) []shard.View {
 }
 
 // mayWitness reports whether the witness of view v, if it has one, is valid after the view old. A new witness may be
-// named only if old was in sync. Otherwise the witness must be the same as in old (rule R42).
+// named if old was in sync (rule R42), or by the leader of old as the successor of its witness (rule R121). Otherwise
+// the witness must be the same as in old.
 func mayWitness(old, v shard.View) bool {
 	w := v.Witness
-	named := old.InSync && w.Named == v.Epoch && w.Node != v.Leader && w.Node != v.Backup
+	mayName := old.InSync || (shard.Witnessed(old) && v.Leader == old.Leader && w.Node != old.Witness.Node)
+	named := mayName && w.Named == v.Epoch && !shard.HasRole(v, w.Node)
 	allowed := !v.InSync && (named || w == old.Witness)
 
 	return w.Named == 0 || allowed
+}
+
+// voidSuccessors starts a new epoch in each view with a witness, unless the Raft entry has done so already. It follows
+// the departure of a store, which may have been filled as a successor, and must not be named any more (rule R121).
+func voidSuccessors(state *State, before []shard.View) {
+	if state.Version < capability.Successors {
+		return
+	}
+
+	state.Views = slices.Clone(state.Views)
+	for s, v := range state.Views {
+		if shard.Witnessed(v) && v.Epoch == before[s].Epoch {
+			state.Views[s].Epoch++
+		}
+	}
+	state.Topology = clearLearners(state.Topology, before, state.Views)
 }

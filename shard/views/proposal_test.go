@@ -99,7 +99,9 @@ func TestDecideWithWitnesses(t *testing.T) {
 		{name: "takeover without the witness", old: witnessed, leader: 1},
 		{name: "takeover into a view in sync", old: witnessed, leader: 1, inSync: true},
 		{name: "the witness is named again", old: witnessed, leader: 0, witness: fresh},
-		{name: "a second witness", old: witnessed, leader: 0, witness: shard.Witness{Node: 3, Named: 3}},
+		{name: "another node takes over the naming", old: witnessed, leader: 0, witness: shard.Witness{Node: 3, Named: 3}},
+		{name: "a successor", old: witnessed, leader: 0, witness: shard.Witness{Node: 3, Named: 5}, granted: true},
+		{name: "takeover with a successor", old: witnessed, leader: 1, witness: shard.Witness{Node: 3, Named: 5}},
 	} {
 		proposed := shard.View{Epoch: 5, Leader: c.leader, Backup: 1 - c.leader, InSync: c.inSync, Witness: c.witness}
 		want := c.old
@@ -160,5 +162,18 @@ func TestShortWitnessEntryIsRejected(t *testing.T) {
 
 	if _, err := applyWitness(someState(), content[1:]); !errors.Is(err, ErrState) {
 		t.Errorf("got %v, want ErrState", err)
+	}
+}
+
+// A store that has left may have been filled as a successor, so no earlier proposal may name its node (rule R121).
+func TestADepartureVoidsSuccessors(t *testing.T) {
+	v := shard.View{Epoch: 4, Backup: 1, Witness: shard.Witness{Node: 2, Named: 3}}
+	state := State{Version: shard.NewestVersion, Views: []shard.View{v}, Starts: make([]Start, 4), Speaks: make([]uint64, 4),
+		Members: []uint64{memberID(0, 1), memberID(1, 1), memberID(2, 1), memberID(3, 1)}}
+	state, _ = replaceMember(state, memberID(3, 2))
+
+	v.Epoch, v.Witness = 5, shard.Witness{Node: 3, Named: 5}
+	if got := Decide(state.Views, []shard.Proposal{propose(0, v)})[0]; got.Witness.Node != 2 {
+		t.Errorf("got the view %+v, want the old witness", got)
 	}
 }

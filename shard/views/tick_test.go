@@ -6,6 +6,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"tandem/shard/lag"
 )
 
 // A service that leads or hears from its leader is ticked once per heartbeat, and otherwise twice as often.
@@ -89,5 +91,26 @@ func TestLeaderSendsHeartbeatsWhenItsDiskRecovers(t *testing.T) {
 
 	if heartbeats != 2 {
 		t.Errorf("got %d valid heartbeats, want 2; effects: %+v", heartbeats, out)
+	}
+}
+
+// Rule R12.
+func TestOnlyAFollowerWhoseSyncsFinishStaysInRaft(t *testing.T) {
+	for _, c := range []struct {
+		leads       bool
+		sync, after int64
+		wantOut     bool
+	}{{false, 300, 0, false}, {false, 0, 0, true}, {true, 300, 0, true}, {true, 300, 1100, false}, {true, 0, 1100, true}} {
+		n := newServiceNet(t, 3, 33)
+		node := n.mustLead()
+		if !c.leads {
+			node = (node + 1) % 3
+		}
+
+		service, _ := Step(n.nodes[node].service, &Event{Kind: DiskChanged, Unhealthy: true, Now: n.now}, nil)
+		service, _ = Step(service, &Event{Kind: Ticked, Lag: lag.Lag{OwnSync: c.sync * msec}, Now: n.now + c.after*msec}, nil)
+		if service.Unhealthy != c.wantOut {
+			t.Errorf("%+v: got the opposite", c)
+		}
 	}
 }

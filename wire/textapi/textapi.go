@@ -49,3 +49,8 @@ const (
 	TokensRequired = "required"
 	TokensOptional = "optional"
 )
+
+// OneDisk is the response to ALONE.
+type OneDisk struct {
+	Shards []int `json:"shards"` // those that were waiting for a second disk
+}
