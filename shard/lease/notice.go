@@ -15,7 +15,7 @@ func onNotice(p *Session, e *Event, out []Effect) []Effect {
 		return out
 	}
 	if e.Notice == shard.SuffixJoined {
-		return onSuffixJoined(p, s, e.Now, out)
+		return onSuffixJoined(p, s, out)
 	}
 
 	// The remaining notices concern only a leader that may serve in the view.
@@ -75,15 +75,14 @@ func recordReplicaState(s *Share, e *Event) {
 
 // onSuffixJoined proposes that an out-of-sync backup takes over, because it has completed its log with the witness's
 // writes (rule R47).
-func onSuffixJoined(p *Session, s *Share, now int64, out []Effect) []Effect {
+func onSuffixJoined(p *Session, s *Share, out []Effect) []Effect {
 	mayLead := !abstains(p, s) && !p.Leaving && !s.Damaged
 	if !mayLead || hasProposal(s) {
 		return out
 	}
 
 	s.Doubtful = false
-	next, _ := withoutPeer(p, s, now) // the view has its witness, so there is none to wait for
-	propose(s, next)
+	propose(s, shard.View{Leader: p.Self, Backup: p.Peer, Witness: s.View.Witness})
 
 	return append(out, Effect{Kind: DropsPeer, Shard: s.Shard, Cause: refineCause(p, NoLease)})
 }

@@ -52,7 +52,7 @@ func whyNoSuccessor(r *State) string {
 	return ""
 }
 
-// onSuccessorEvent handles an event of a leader's stream to the successor.
+// onSuccessorEvent handles an event of a leader's stream to the successor, and sends what that needs next.
 func onSuccessorEvent(r *State, e *Event, out []Effect) []Effect {
 	w := r.Witness
 	if e.Kind == StreamUp || e.Kind == StreamDown {
@@ -82,13 +82,9 @@ func onSuccessorEvent(r *State, e *Event, out []Effect) []Effect {
 		w.Failed = true
 	}
 
-	return out
-}
-
-// fillSuccessor sends the successor the next chunk from the WAL, or opens its stream once the rest is in memory.
-func fillSuccessor(r *State, out []Effect) []Effect {
-	w := r.Witness
-	if w.Busy || (w.HoldsTurn && w.Stored < w.Sent) {
+	awaitsChunk := w.Busy || (w.HoldsTurn && w.Stored < w.Sent)
+	fills := w.Compared && !w.Open && !w.Failed
+	if !fills || awaitsChunk || r.Damage.Reason != "" {
 		return out
 	}
 
@@ -96,6 +92,13 @@ func fillSuccessor(r *State, out []Effect) []Effect {
 	if w.Sent >= oldestInMemory(r) {
 		return openWitness(r, w.Sent, out)
 	}
+
+	return fillSuccessor(r, out)
+}
+
+// fillSuccessor sends the successor the next chunk from the WAL.
+func fillSuccessor(r *State, out []Effect) []Effect {
+	w := r.Witness
 	w.Busy = true
 	w.HoldsTurn = true
 
