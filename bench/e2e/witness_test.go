@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/bench/workload"
+	"tandem/shard"
 )
 
 // metric returns the value of one of node i's metrics that has no labels.
@@ -107,6 +109,14 @@ func (c *testCluster) awaitWitness(former int) (witness int) {
 	return witness
 }
 
+// ofShardZero returns the users of shard 0. Its witness may be db-1's other neighbour, so shard 1 may be down.
+func (c *testCluster) ofShardZero(users []workload.User) []workload.User {
+	return slices.DeleteFunc(users, func(u workload.User) bool {
+		s, _ := shard.ShardOf(shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}, u.ID)
+		return s != 0
+	})
+}
+
 // TestSuccessorKeepsEveryWrite loses the only disk that has all writes, after a backup and its witness have failed.
 func TestSuccessorKeepsEveryWrite(t *testing.T) {
 	t.Parallel()
@@ -116,12 +126,12 @@ func TestSuccessorKeepsEveryWrite(t *testing.T) {
 
 	c.kill(1)
 	witness := c.awaitWitness(-1)
-	early := named("early", "Ada", 3500) // shard 0 gets more than the leader can send from its memory
+	early := c.ofShardZero(named("early", "Ada", 3500)) // more than the leader can send from its memory
 	c.createAll(t, early)
 
 	c.kill(witness)
 	c.awaitWitness(witness)
-	late := named("late", "Grace", 100)
+	late := c.ofShardZero(named("late", "Grace", 100))
 	c.createAll(t, late)
 
 	c.kill(0)
@@ -143,17 +153,18 @@ func TestOperatorAllowsOneDisk(t *testing.T) {
 
 	c.kill(1)
 	witness := c.awaitWitness(-1)
-	users := named("user", "Ada", 100)
+	users := c.ofShardZero(named("user", "Ada", 100))
 	c.createAll(t, users)
 	c.kill(0)
 	c.kill(witness)
 	c.relaunch(0)
 	c.awaitAdvice("db-0 does not serve shards 0", "tandem allow-one-disk")
 
-	awaitText(t, "the count", func() (string, error) {
+	awaitText(t, "a user", func() (string, error) {
 		_ = c.tandemCommand("allow-one-disk").Run() // it covers only the shards that have begun to wait
-		got, err := c.ask("GET", "/api/user/count", "")
+		got, err := c.ask("GET", "/api/user/"+users[0].ID, "")
 		return got.body, err
-	}, `"count":100`)
+	}, "Ada")
+	c.readAll(t, users)
 	c.awaitAdvice("shards with one replica, on db-0")
 }
