@@ -131,3 +131,21 @@ func TestOverlappingWritesAreTimedFromTheirStart(t *testing.T) {
 		}
 	}
 }
+
+// Rule R29. The requests that queued behind a slow write cannot afford a second one.
+func TestDiskStaysSlowUntilTheNextWriteIsDone(t *testing.T) {
+	const first, second = 1000 * ms, 1100 * ms
+	p := Tracker{SlowAfter: 70 * ms, LookedAt: first}
+	for now := first; now < second; now += LookEvery {
+		p = JudgeWrites(p, first, now, now)
+	}
+
+	for now := second; now < second+50*ms; now += LookEvery {
+		if p = JudgeWrites(p, second, now, now); p.State != Slow {
+			t.Fatalf("%d ms into the second write: got the state %v, want Slow", (now-second)/ms, p.State)
+		}
+	}
+	if p = JudgeWrites(p, 0, second+50*ms, second+50*ms); p.State != Healthy {
+		t.Errorf("after the second write: got the state %v, want Healthy", p.State)
+	}
+}

@@ -71,3 +71,30 @@ func TestIsolatedLeaderContinuesAlone(t *testing.T) {
 		t.Errorf("got the proposal %+v and isolated = %t, want %+v and true", got, p.Isolated, want)
 	}
 }
+
+// Rule R102. Only the witness can tell whether a doubtful leader has every acknowledged write.
+func TestDoubtfulLeaderWaitsForItsWitness(t *testing.T) {
+	p := sessionAt(0, shard.View{Epoch: 2, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}, ms)
+	p.Timing.AloneAfter, p.SteppedAt = 1000*ms, 2990*ms
+	p.Shares[0].Doubtful = true
+
+	p, _ = stepAll(p, Event{Kind: NoticeGiven, Notice: shard.WitnessSilent, Epoch: 2, About: ms, Now: 3000 * ms})
+	if hasProposal(&p.Shares[0]) {
+		t.Errorf("got the proposal %+v, want none", p.Shares[0].Proposed)
+	}
+}
+
+// Rule R50. Node 4 has been healed away, so nodes 0 and 2 are a majority with it if both their neighbours fail.
+func TestHealedRingPingsAcross(t *testing.T) {
+	topology := shard.Topology{Ring: []int{0, 1, 2, 3}}
+	topology.Operation = shard.Operation{Kind: shard.DrainNode, Healing: true, FormerRing: []int{0, 1, 2, 3, 4}}
+	var views []shard.View
+	for node := range 4 {
+		views = append(views, shard.View{Leader: node, Backup: (node + 1) % 4, InSync: true})
+	}
+
+	var needed [shard.MaxNodes]bool
+	if needThirds(&needed, &Session{Nodes: 5}, views, &topology); !needed[2] {
+		t.Errorf("node 0 has extra sessions with %v, want one with node 2", needed[:5])
+	}
+}

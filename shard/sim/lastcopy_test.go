@@ -151,10 +151,12 @@ func (w *simWorld) ask(in shard.Intent) {
 		return t.Slots[shard.SlotOf(t.Slots, in.Leaving)].Status == shard.SlotLeaving
 	}
 
+	var revision uint64 // a proposal is void once another change has come first
 	for retryAt := w.now; w.failure == "" && !leaves(w.topology()); w.until(w.now + ms/2) {
-		if w.now < retryAt {
+		if w.now < retryAt && w.topology().Revision == revision {
 			continue
 		}
+		revision = w.topology().Revision
 		if retryAt = w.now + 50*ms; !w.begin(w.topology(), in, w.tendMachines(w.topology())) {
 			w.fail("R76: the operation %+v is refused", in)
 		}

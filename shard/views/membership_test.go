@@ -243,6 +243,17 @@ func TestReplacedLearnerGetsANewEpoch(t *testing.T) {
 	}
 }
 
+// Rule R49. The new store has none of the writes that the witness held.
+func TestReplacedWitnessLeavesTheView(t *testing.T) {
+	state := resizedState()
+	state.Views[0] = shard.View{Epoch: 4, Backup: 1, Witness: shard.Witness{Node: 3, Named: 4}}
+
+	state, _ = replaceMember(state, memberID(3, 9))
+	if got, want := state.Views[0], (shard.View{Epoch: 5, Backup: 1}); got != want {
+		t.Errorf("got the view %+v, want %+v", got, want)
+	}
+}
+
 func TestMemberID(t *testing.T) {
 	const want = 0x010203040506_00_05 // six bytes of the store, its generation, and the node plus one
 
