@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"net"
+	"slices"
 	"time"
 
 	"tandem/internal/capability"
@@ -94,8 +95,8 @@ func (n *Node) receive(m *wire.Message) behaviour {
 	if m.Kind == wire.Hello {
 		n.hello = m
 	}
-	return behaviour{hook: n.hook, deaf: n.deaf, views: n.Views, cluster: n.Cluster, incarnation: n.Incarnation,
-		maxVersion: n.MaxVersion, failingChecks: n.FailingChecks}
+	return behaviour{hook: n.hook, deaf: n.deaf, views: slices.Clone(n.Views), cluster: n.Cluster,
+		incarnation: n.Incarnation, maxVersion: n.MaxVersion, failingChecks: n.FailingChecks}
 }
 
 // decide returns what the node does with a frame, and its response if it has one. Even a deaf node calls its hook.
