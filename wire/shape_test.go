@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -110,6 +111,37 @@ func TestShapesMatchEncoding(t *testing.T) {
 				t.Errorf("%s: field %d is called %q, and %q for tools", row.Name, i, current[i].name, s.Name)
 			}
 		}
+	}
+}
+
+// TestEveryElementIsChecked replaces each element of each kind in turn by a float, which no shape allows.
+func TestEveryElementIsChecked(t *testing.T) {
+	for _, m := range samples() {
+		var frame []any
+		if err := msgpack.Unmarshal(NewCodec().AppendFrame(nil, m)[HeadSize:], &frame); err != nil {
+			t.Fatal(err)
+		}
+
+		var replaceEach func(elements []any, path string)
+		replaceEach = func(elements []any, path string) {
+			for i, original := range elements {
+				elements[i] = 0.5
+				body, _ := msgpack.Marshal(frame)
+				_, err := decoded(body)
+				if errors.Is(err, ErrChecksum) {
+					_, err = decoded(withValidChecksum(body))
+				}
+				if !errors.Is(err, ErrFrame) {
+					t.Errorf("%s[%d] is a float: got %v, want ErrFrame", path, i, err)
+				}
+
+				elements[i] = original
+				if nested, ok := original.([]any); ok {
+					replaceEach(nested, fmt.Sprintf("%s[%d]", path, i))
+				}
+			}
+		}
+		replaceEach(frame, kindNames[m.Kind])
 	}
 }
 
