@@ -22,10 +22,10 @@ unexport GOOS GOARCH
 PROC := tandem/internal/proc
 # Never a tag's name, which deploy/debian/build.sh would take for the version.
 COMMIT := $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
-SYFT := github.com/anchore/syft/cmd/syft@v1.57.2
+SYFT := github.com/anchore/syft/cmd/syft@v1.58.0
 ACTIONLINT_VERSION := v1.7.12
 ACTIONLINT := bin/actionlint-$(ACTIONLINT_VERSION)/actionlint
-CHROMEDP := github.com/chromedp/chromedp@v0.15.1
+CHROMEDP := github.com/chromedp/chromedp@v0.25.0
 PACKAGES := g++ librocksdb-dev
 # ESLint is named by its path, because the versions from npm have other flags.
 LINTERS := shellcheck /usr/share/nodejs/eslint/bin/eslint.js:eslint flake8 mypy tsc:node-typescript
@@ -346,8 +346,11 @@ sim-search: ## search new seeds in all modes; SECONDS=time (1800), FROM=first se
 planted: deps ## plant bugs in copies of the protocol and check that the simulator or a unit test finds each; ARGS=extra flags, such as -planted.record
 	@GOGC=400 go test ./shard/sim -count=1 -timeout 1h -v -tags planted -run 'TestPlanted$$' $(ARGS) | $(SIM_LINES) | grep -v '^=== '
 
+# BASE puts this machine's Go into the image that it creates, whichever version the image's tag names.
+base-images: golang := $(shell sed -n 's/^ARG GOLANG_IMAGE=//p' Dockerfile.db)
 base-images: ## create the Go and Debian base images locally, for a machine without a registry; BASE=command that creates them, given a Debian release's name
-	@$(if $(BASE),docker image inspect golang:1.26-trixie debian:trixie-slim >/dev/null 2>&1 || $(SUDO) env -u GOFLAGS $(BASE) trixie,:)
+	@$(if $(BASE),docker image inspect $(golang) debian:trixie-slim >/dev/null 2>&1 || { \
+	  $(SUDO) env -u GOFLAGS $(BASE) trixie; docker tag "$$(docker images -q 'golang:*-trixie' | sed -n 1p)" $(golang); },:)
 
 # A --build-arg without a value comes from the environment, or else from the Dockerfile's default.
 images build-image: export COMMIT := $(COMMIT)

@@ -32,7 +32,7 @@ services:
       dockerfile: Dockerfile.db
       args: # must match db-0's, to share its build cache
         COMMIT: ${COMMIT:-}
-        GOLANG_IMAGE: ${GOLANG_IMAGE:-golang:1.26-trixie}
+        GOLANG_IMAGE: ${GOLANG_IMAGE:-golang:1.27-trixie}
         DEBIAN_IMAGE: ${DEBIAN_IMAGE:-debian:trixie-slim}
     restart: "no"
     # Root, to chown the files to the other containers' user and overwrite them on renewal.

@@ -54,7 +54,7 @@ x-backups: &backups ${TANDEM_BACKUPS:-./_backups}/${TANDEM_PREFIX:-}gateway:/bac
 
 x-build-args: &build-args
   COMMIT: ${COMMIT:-}
-  GOLANG_IMAGE: ${GOLANG_IMAGE:-golang:1.26-trixie}
+  GOLANG_IMAGE: ${GOLANG_IMAGE:-golang:1.27-trixie}
 
 x-node: &node
   <<: *container

@@ -2,12 +2,11 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json/v2"
 	"io"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json"
 
 	"tandem/cli/internal/command"
 	"tandem/internal/api"

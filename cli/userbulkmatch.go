@@ -4,14 +4,13 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
 	"net/url"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 
 	"tandem/cli/internal/bulk"
 	"tandem/cli/internal/filtercheck"

@@ -2,10 +2,9 @@ package cli
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/internal/filtercheck"
 	"tandem/client/httpapi"

@@ -2,10 +2,9 @@ package client
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 
-	jsonv2 "github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 	"github.com/google/uuid"
 
 	"tandem/internal/api"
@@ -95,7 +94,7 @@ func OpUpdate(id string, patch Patch, condition ...Precondition) Op {
 	}
 
 	// A nested nil map is encoded as {}, because null would remove its key.
-	merge, err := jsonv2.Marshal(patch.AttributeMap, jsonv1.DefaultOptionsV1(), api.SortableTimes(),
+	merge, err := jsonv2.Marshal(patch.AttributeMap, json.DefaultOptionsV1(), api.SortableTimes(),
 		jsonv2.FormatNilMapAsNull(false), jsontext.AllowInvalidUTF8(false), jsontext.EscapeForHTML(false))
 	switch {
 	case len(patch.Attributes) > 0:

@@ -37,7 +37,7 @@ jobs:
       # package comes from another run.
       - uses: actions/setup-go@v6
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
           cache: false
       - run: make deb

@@ -2,12 +2,12 @@ package snapshot
 
 import (
 	"context"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"iter"
 	"maps"
 
-	"github.com/go-json-experiment/json"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tandem/aggregator/fold"

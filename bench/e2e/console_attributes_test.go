@@ -17,8 +17,7 @@ const attributesField = "document.getElementById('user').elements.attributes"
 func (b browser) rewrite(old, replacement string) {
 	b.t.Helper()
 	b.becomes(fmt.Sprintf("document.getElementById('edit').open && %s.value.includes(%q)", attributesField, old))
-	b.run(chromedp.Evaluate(fmt.Sprintf("%[1]s.value = %[1]s.value.replace(%q, %q)", attributesField, old, replacement),
-		nil))
+	b.run(execute(fmt.Sprintf("%[1]s.value = %[1]s.value.replace(%q, %q)", attributesField, old, replacement)))
 }
 
 // TestAttributesInBrowser edits attributes that JSON.parse and JSON.stringify would not preserve.
@@ -72,7 +71,7 @@ func TestAttributesInBrowser(t *testing.T) {
 	b.rewrite(`"N1"`, `"N1"`)
 	b.shoot("console-edit")
 	b.run(chromedp.EmulateViewport(390, 844))
-	b.keep("console-edit-phone", chromedp.CaptureScreenshot)
+	b.keep("console-edit-phone", chromedp.CaptureScreenshot())
 	for text, refusal := range map[string]string{
 		`{"role":}`:                 "attributes: Unexpected token",
 		`["role"]`:                  "expected a JSON object",

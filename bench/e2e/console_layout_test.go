@@ -52,7 +52,7 @@ func TestLayoutInBrowser(t *testing.T) {
 		}
 		b.becomes("document.getElementById('users').offsetWidth > innerWidth - 60")
 		b.becomes("(e => e.scrollWidth <= e.clientWidth)(document.getElementById('operations').closest('.scroll'))")
-		b.keep(fmt.Sprint("long-", width), chromedp.CaptureScreenshot)
+		b.keep(fmt.Sprint("long-", width), chromedp.CaptureScreenshot())
 	}
 	b.fitsWidth()
 	b.shoot("long-whole")
@@ -60,7 +60,7 @@ func TestLayoutInBrowser(t *testing.T) {
 	b.press(change)
 	b.inView("#user [type=submit]")
 	b.fitsWidth()
-	b.keep("long-edit", chromedp.CaptureScreenshot)
+	b.keep("long-edit", chromedp.CaptureScreenshot())
 	b.submit(map[string]string{"group": "7"})
 	b.says("said", "saved")
 	b.fitsWidth()
@@ -68,7 +68,7 @@ func TestLayoutInBrowser(t *testing.T) {
 	b.press(remove)
 	b.inView("#confirm .danger")
 	b.fitsWidth()
-	b.keep("long-delete", chromedp.CaptureScreenshot)
+	b.keep("long-delete", chromedp.CaptureScreenshot())
 	b.press("#confirm .danger")
 	b.says("said", "deleted")
 	b.says("operations", "delete")

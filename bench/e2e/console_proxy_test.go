@@ -22,7 +22,7 @@ func (b browser) openTab(address string) browser {
 	b.t.Helper()
 	ctx, closeTab := chromedp.NewContext(b.ctx)
 	b.t.Cleanup(closeTab)
-	if err := chromedp.Run(ctx); err != nil {
+	if err := chromedp.Do(ctx); err != nil {
 		b.t.Fatal(err)
 	}
 
@@ -50,10 +50,10 @@ func TestConsoleBehindProxyInBrowser(t *testing.T) {
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<p>") }))
 	defer site.Close()
 	other := first.openTab(strings.Replace(site.URL, "127.0.0.1", browserHost, 1))
-	other.run(chromedp.Evaluate(fmt.Sprintf(`Promise.allSettled([{}, {'Tandem-Page': 'console'}].flatMap(headers =>
+	other.run(execute(fmt.Sprintf(`Promise.allSettled([{}, {'Tandem-Page': 'console'}].flatMap(headers =>
 	  ['cors', 'no-cors'].map(mode => fetch(%q, {method: 'POST', mode, credentials: 'include', headers,
 	    body: new Blob(['{"name":"n","email":"e","group":1}'])})))).then(() => { window.done = true; }); 0`,
-		address+"api/user"), nil))
+		address+"api/user")))
 	other.becomes("window.done === true")
 	if got := c.must(200, "GET", "/api/user/count", "", auth, bearer).body; got != "{\"count\":1}\n" {
 		t.Errorf("another origin has created a user: %s", got)
@@ -74,15 +74,14 @@ func TestConsoleBehindProxyInBrowser(t *testing.T) {
 	}
 	awaitText(t, "a tab's status stream", func() (statuses string, _ error) {
 		for _, tab := range tabs {
-			seen := ""
-			tab.run(chromedp.Evaluate(`performance.getEntriesByType('resource')
-			  .filter(e => e.name.endsWith('events')).map(e => e.responseStatus).join()`, &seen))
+			seen := tab.get(chromedp.Evaluate[string](`performance.getEntriesByType('resource')
+			  .filter(e => e.name.endsWith('events')).map(e => e.responseStatus).join()`))
 			statuses += seen + ","
 		}
 		return statuses, nil
 	}, "502")
 	last := tabs[len(tabs)-1]
-	last.run(chromedp.Evaluate("document.getElementById('all').click()", nil))
+	last.run(execute("document.getElementById('all').click()"))
 	last.says("said", "502")
 
 	c.start(c.plan.Nodes)

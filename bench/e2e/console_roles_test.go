@@ -86,7 +86,7 @@ func checkOffers(b browser, role string) {
 	b.press("[data-id=a]")
 	b.says("private-hint", "not shown: secret")
 	b.shows("#user [type=submit], #user :read-write", mayWrite)
-	b.keep(role+"-edit", chromedp.CaptureScreenshot)
+	b.keep(role+"-edit", chromedp.CaptureScreenshot())
 	b.run(chromedp.KeyEvent(kb.Escape))
 	b.shows("dialog", false)
 }
@@ -132,7 +132,7 @@ func checkQuestions(b browser, c *testCluster) {
 	b.rewrite(`"Zorro"`, `"Zorro", "secret": "typed"`)
 	b.submit(nil)
 	b.shows("#confirm", true)
-	b.keep("overwrite", chromedp.CaptureScreenshot)
+	b.keep("overwrite", chromedp.CaptureScreenshot())
 	b.press("#confirm [value=no]")
 	b.shows("#user [aria-disabled]", false)
 	expect("s3cret")

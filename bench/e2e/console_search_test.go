@@ -3,10 +3,12 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -33,13 +35,11 @@ func (b browser) focuses(selector string) {
 }
 
 // tabTo presses Tab until an element has the focus, and then types keys.
-func (b browser) tabTo(selector, keys string, modifiers ...input.Modifier) {
+func (b browser) tabTo(selector, keys string, modifiers ...chromedp.Modifier) {
 	b.t.Helper()
 	for range 20 {
-		found := false
-		b.run(chromedp.KeyEvent(kb.Tab, chromedp.KeyModifiers(modifiers...)),
-			chromedp.Evaluate(fmt.Sprintf("document.activeElement.matches(%q)", selector), &found))
-		if found {
+		b.run(chromedp.KeyEvent(kb.Tab, chromedp.KeyModifiers(modifiers...)))
+		if b.get(chromedp.Evaluate[bool](fmt.Sprintf("document.activeElement.matches(%q)", selector))) {
 			b.run(chromedp.KeyEvent(keys))
 			return
 		}
@@ -64,14 +64,14 @@ func TestTableInBrowser(t *testing.T) {
 	checkKeyboard(b)
 
 	// A link restores everything, also in a browser that remembers nothing.
-	link := ""
-	b.run(chromedp.Location(&link), chromedp.Evaluate("localStorage.clear()", nil))
+	link := b.get(chromedp.Location())
+	b.run(execute("localStorage.clear()"))
 	b.run(chromedp.Navigate(address), chromedp.Navigate(link))
 	b.showsPage("51–100 of 119 users", "user-104")
 	b.says("head", "logins")
 	b.press("#before")
 	b.showsPage("1–50 of 119 users", "user-179")
-	b.run(chromedp.Evaluate("history.back()", nil))
+	b.run(execute("history.back()"))
 	b.showsPage("51–100 of 119 users", "user-104")
 
 	b.run(chromedp.Navigate(address + "?order_by=id&page=99"))
@@ -160,7 +160,7 @@ func checkFilters(b browser) {
 	b.press("#all")
 	b.run(chromedp.Click("[popovertarget=examples]"))
 	b.shoot("table-examples")
-	b.run(chromedp.Evaluate("document.querySelectorAll('#examples button').forEach(e => e.click())", nil),
+	b.run(execute("document.querySelectorAll('#examples button').forEach(e => e.click())"),
 		chromedp.KeyEvent(kb.Enter))
 	b.says("page", "No users match")
 
@@ -174,7 +174,10 @@ func checkFilters(b browser) {
 
 // checkKeyboard asks for the paying users, newest first, and works on their second page without a mouse.
 func checkKeyboard(b browser) {
-	slash := input.DispatchKeyEvent(input.KeyDown).WithKey("/").WithText("/") // KeyEvent would type it regardless
+	slash := chromedp.Func(func(ctx context.Context, page *chromedp.Target) error { // KeyEvent would type it regardless
+		_, err := cdp.Call(ctx, page, input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: kb.KeyDown, Key: "/", Text: "/"})
+		return err
+	})
 	b.run(chromedp.KeyEvent(kb.Tab), slash, chromedp.KeyEvent(`attributes.plan!="free"`+kb.Enter))
 	b.says("page", "1–50 of 120 users")
 	b.becomes("!document.querySelector('[aria-invalid], mark')")
@@ -196,7 +199,7 @@ func checkKeyboard(b browser) {
 	b.press("#theme")
 	b.shoot("console-dark")
 
-	b.tabTo("#after", kb.Enter, input.ModifierShift)
+	b.tabTo("#after", kb.Enter, chromedp.ModifierShift)
 	b.showsPage("51–100 of 120 users", "user-104")
 	b.tabTo("[aria-label='Change user-104']", kb.ArrowDown+kb.Enter)
 	b.focuses("#user [name=name]")
@@ -223,7 +226,7 @@ const holdQueries = `const send = fetch, held = [];
 
 // checkSlowResponses plays the gateway's part in long scans, with short pages, errors and late responses.
 func checkSlowResponses(b browser) {
-	b.run(chromedp.Evaluate(holdQueries, nil))
+	b.run(execute(holdQueries))
 	b.find("group=1")
 	b.says("page", "Loading")
 	b.becomes("held.length === 2")

@@ -70,17 +70,17 @@ func openBrowser(t *testing.T, address string) browser {
 	flags := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.ExecPath(program), chromedp.NoSandbox,
 		chromedp.WindowSize(1280, 1400), chromedp.Flag("enable-blink-features", "ComputedAccessibilityInfo"),
 		chromedp.Flag("host-resolver-rules", "MAP "+browserHost+" 127.0.0.1"), chromedp.Flag("no-proxy-server", true),
-		chromedp.WSURLReadTimeout(patience))
+		chromedp.StartTimeout(patience))
 	process, end := chromedp.NewExecAllocator(t.Context(), flags...)
 	t.Cleanup(end)
 	// Discard chromedp's errors about events that it does not know.
 	ctx, stop := chromedp.NewContext(process, chromedp.WithErrorf(func(string, ...any) {}))
 	t.Cleanup(stop)
 	b := browser{t, ctx, make(chan string, 1000)}
-	chromedp.ListenTarget(ctx, func(event any) {
+	err = chromedp.Listen(ctx, func(event any) {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
-			b.errors <- e.ExceptionDetails.Error()
+			b.errors <- (&chromedp.ExceptionError{ExceptionDetails: e.ExceptionDetails}).Error()
 		case *runtime.EventConsoleAPICalled:
 			if e.Type == runtime.APITypeError {
 				b.errors <- fmt.Sprint(e.Args)
@@ -91,7 +91,10 @@ func openBrowser(t *testing.T, address string) browser {
 			}
 		}
 	})
-	if err = chromedp.Run(ctx); err != nil { // starts the browser, which lives as long as this context
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err = chromedp.Do(ctx); err != nil { // starts the browser, which lives as long as this context
 		t.Fatal(err)
 	}
 	b.run(chromedp.Navigate(address))
@@ -99,26 +102,37 @@ func openBrowser(t *testing.T, address string) browser {
 }
 
 // run performs actions in the page.
-func (b browser) run(actions ...chromedp.Action) {
+func (b browser) run(actions ...chromedp.Action[chromedp.Void]) {
+	b.t.Helper()
+	b.get(chromedp.Steps(actions...))
+}
+
+// execute returns the action that runs a script, and ignores its result.
+func execute(script string) chromedp.Action[chromedp.Void] {
+	return chromedp.Evaluate[chromedp.Void](script)
+}
+
+// get performs an action in the page, and returns its result.
+func (b browser) get[T any](action chromedp.Action[T]) T {
 	b.t.Helper()
 	late, cancel := context.WithTimeout(b.ctx, patience)
 	defer cancel()
-	if err := chromedp.Run(late, actions...); err != nil {
+	result, err := chromedp.Run(late, action)
+	if err != nil {
 		b.t.Fatal(err)
 	}
+	return result
 }
 
 // becomes waits until an expression is true in the page.
 func (b browser) becomes(expression string) {
 	b.t.Helper()
 	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-		so, text := false, ""
-		b.run(chromedp.Evaluate(expression, &so))
-		if so {
+		if b.get(chromedp.Evaluate[bool](expression)) {
 			return
 		}
 		if time.Now().After(end) {
-			b.run(chromedp.Evaluate("document.body.innerText", &text))
+			text := b.get(chromedp.Evaluate[string]("document.body.innerText"))
 			b.t.Fatalf("it does not become so: %s; the page says\n%s", expression, text)
 		}
 	}
@@ -127,23 +141,19 @@ func (b browser) becomes(expression string) {
 // shoot checks that the page is accessible, and saves a screenshot.
 func (b browser) shoot(name string) {
 	b.t.Helper()
-	faults := []string{}
-	b.run(chromedp.Evaluate(accessible, &faults))
-	for _, fault := range faults {
+	for _, fault := range b.get(chromedp.Evaluate[[]string](accessible)) {
 		b.t.Errorf("%s: %s", name, fault)
 	}
-	b.keep(name, func(image *[]byte) chromedp.Action { return chromedp.FullScreenshot(image, 100) })
+	b.keep(name, chromedp.FullScreenshot(100))
 }
 
 // keep saves a screenshot if -console.shots is set.
-func (b browser) keep(name string, shot func(*[]byte) chromedp.Action) {
+func (b browser) keep(name string, shot chromedp.Action[[]byte]) {
 	b.t.Helper()
 	if *consoleShots == "" {
 		return
 	}
-	image := []byte(nil)
-	b.run(shot(&image))
-	if err := os.WriteFile(filepath.Join(*consoleShots, name+".png"), image, 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(*consoleShots, name+".png"), b.get(shot), 0o644); err != nil {
 		b.t.Error(err)
 	}
 }
@@ -162,7 +172,7 @@ func TestReportInBrowser(t *testing.T) {
 	b := openBrowser(t, "file://"+filepath.Join(out, "report.html"))
 	b.becomes("document.querySelectorAll('svg').length === 3")
 	b.run(chromedp.EmulateViewport(1100, 1500))
-	b.keep("report", chromedp.CaptureScreenshot)
+	b.keep("report", chromedp.CaptureScreenshot())
 	for len(b.errors) > 0 {
 		t.Errorf("the browser's console has an error: %s", <-b.errors)
 	}
@@ -246,13 +256,12 @@ func TestConsole(t *testing.T) {
 	b.run(chromedp.Click("#theme"), chromedp.Click("#worst"))
 	b.shoot("console-degraded")
 
-	b.run(chromedp.Evaluate(`window.bars = []; setInterval(() => { const bar = document.querySelector('progress.repairing');
-	  if (bar) bars.push(bar.value); }, 20); 0`, nil))
+	b.run(execute(`window.bars = []; setInterval(() => { const bar = document.querySelector('progress.repairing');
+	  if (bar) bars.push(bar.value); }, 20); 0`))
 	c.start(1)
 	b.says("health", "Healthy")
 	b.becomes("document.querySelector('progress.repairing') === null")
-	bars := []float64{}
-	b.run(chromedp.Evaluate("bars", &bars))
+	bars := b.get(chromedp.Evaluate[[]float64]("bars"))
 	if bars = slices.Compact(bars); len(bars) < 3 || slices.Max(bars) < 0.5 {
 		t.Errorf("the bar of the repair went through %v", bars)
 	}
@@ -265,7 +274,7 @@ func TestConsole(t *testing.T) {
 	b.press("#all")
 	b.says("page", "1–50 of")
 	b.run(chromedp.EmulateViewport(1280, 1100), chromedp.Click("#docs"), chromedp.WaitVisible(".opblock"))
-	b.keep("docs", chromedp.CaptureScreenshot)
+	b.keep("docs", chromedp.CaptureScreenshot())
 	for len(b.errors) > 0 {
 		t.Errorf("the browser's console has an error: %s", <-b.errors)
 	}

@@ -39,7 +39,7 @@ func (b browser) agree(question string) {
 // find types a text into the search box, and submits it.
 func (b browser) find(text string) {
 	b.t.Helper()
-	b.run(chromedp.Evaluate(fmt.Sprintf("document.getElementById('filter').value = %q", text), nil))
+	b.run(execute(fmt.Sprintf("document.getElementById('filter').value = %q", text)))
 	b.press("#find [type=submit]")
 }
 
@@ -48,8 +48,8 @@ func (b browser) submit(fields map[string]string) {
 	b.t.Helper()
 	b.becomes("document.getElementById('edit').open")
 	text, _ := json.Marshal(fields) // cannot fail for strings
-	b.run(chromedp.Evaluate(fmt.Sprintf(`for (const [name, value] of Object.entries(%s ?? {}))
-	  document.getElementById('user').elements[name].value = value; 0`, text), nil))
+	b.run(execute(fmt.Sprintf(`for (const [name, value] of Object.entries(%s ?? {}))
+	  document.getElementById('user').elements[name].value = value; 0`, text)))
 	b.press("#user [type=submit]")
 }
 
@@ -105,8 +105,8 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 
 	b := openBrowser(t, "http://"+plan.HTTP+"/")
 	b.says("page", "No users yet")
-	b.run(chromedp.Evaluate(`const send = fetch;
-	  window.fetch = (url, options) => { window.sent = options.body ?? window.sent; return send(url, options); }; 0`, nil))
+	b.run(execute(`const send = fetch;
+	  window.fetch = (url, options) => { window.sent = options.body ?? window.sent; return send(url, options); }; 0`))
 
 	for _, u := range users {
 		put(u)

@@ -1,7 +1,7 @@
 package backup
 
 import (
-	"github.com/go-json-experiment/json"
+	"encoding/json/v2"
 
 	"tandem/internal/api"
 	"tandem/shard/attributes"

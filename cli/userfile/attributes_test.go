@@ -2,11 +2,10 @@ package userfile
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/members"
 	"tandem/internal/api"

@@ -1,11 +1,10 @@
 package userfile
 
 import (
+	"encoding/json/jsontext"
 	"slices"
 	"strings"
 	"unicode"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"

@@ -3,13 +3,12 @@ package userfile
 import (
 	"bytes"
 	"cmp"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"

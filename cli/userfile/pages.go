@@ -2,13 +2,12 @@ package userfile
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // ErrPartial takes the place of io.EOF if a file says that it has only some pages of a longer list.

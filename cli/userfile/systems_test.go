@@ -1,10 +1,10 @@
 package userfile
 
 import (
+	"encoding/json/v2"
 	"strings"
 	"testing"
 
-	"github.com/go-json-experiment/json"
 	"github.com/xuri/excelize/v2"
 )
 

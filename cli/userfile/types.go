@@ -1,13 +1,12 @@
 package userfile
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/moment"
 	"tandem/cli/userfile/fields"

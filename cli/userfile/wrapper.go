@@ -2,12 +2,11 @@ package userfile
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"

@@ -3,6 +3,8 @@ package userfile
 import (
 	"bytes"
 	"encoding/csv"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -10,9 +12,6 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/internal/api"
 )

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,8 +10,6 @@ import (
 	"net/url"
 	"slices"
 	"sync"
-
-	"github.com/go-json-experiment/json"
 
 	"tandem/internal/api"
 	"tandem/shard"

@@ -135,9 +135,9 @@ func parseKey(raw json.RawMessage) (key, error) {
 	}
 
 	toURL := strings.NewReplacer("+", "-", "/", "_").Replace // some providers use standard base64, not base64url
-	numbers := jwkset.JWKMarshal{KTY: jwkset.KTY(j.Kty), CRV: jwkset.CRV(j.Crv),
+	numbers := jwkset.JWKMarshal{KTY: jwkset.Kty(j.Kty), CRV: jwkset.Crv(j.Crv),
 		N: toURL(j.N), E: toURL(j.E), X: toURL(j.X), Y: toURL(j.Y)}
-	parsed, err := jwkset.NewJWKFromMarshal(numbers, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
+	parsed, err := jwkset.NewJWKFromMarshal(numbers, jwkset.JWKReadOptions{})
 	if err != nil {
 		return k, err
 	}

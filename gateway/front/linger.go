@@ -36,8 +36,8 @@ func Linger(handler http.Handler) http.Handler {
 		_ = control.Flush() // fails only if the client is gone
 		err := discard(r.Body, control, began)
 
-		// From Go 1.27, net/http closes a body that it has not asked for with "100 Continue". But a client may send
-		// that body without waiting (RFC 9110, section 10.1.1).
+		// net/http closes a body that it has not asked for with "100 Continue". But a client may send that body
+		// without waiting (RFC 9110, section 10.1.1).
 		conn, hasConn := r.Context().Value(connKey{}).(net.Conn)
 		if hasConn && errors.Is(err, http.ErrBodyReadAfterClose) {
 			_ = discard(conn, conn, began)

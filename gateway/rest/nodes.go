@@ -1,11 +1,10 @@
 package rest
 
 import (
+	strictjson "encoding/json/v2"
 	"fmt"
 	"net/http"
 	"slices"
-
-	strictjson "github.com/go-json-experiment/json"
 
 	"tandem/gateway/admin"
 	"tandem/internal/api"

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,8 +10,6 @@ import (
 	"time"
 
 	"github.com/alecthomas/participle/v2/lexer"
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // BindFilter replaces each ? that stands for a value in a filter with the next argument. For example, name=? with

@@ -1,13 +1,12 @@
 package api
 
 import (
+	"encoding/json/v2"
 	"math"
 	"reflect"
 	"slices"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"tandem/shard"
 )

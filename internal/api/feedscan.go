@@ -2,10 +2,9 @@ package api
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"strconv"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // metaStart is the text of a line from the end of its user to the digits of its ETag.

@@ -1,12 +1,11 @@
 package api
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"net/url"
 	"regexp"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/shard"
 	"tandem/shard/attributes"

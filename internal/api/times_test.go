@@ -1,13 +1,12 @@
 package api
 
 import (
+	"encoding/json/v2"
 	"fmt"
 	"net/url"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"tandem/shard"
 	"tandem/shard/search"

@@ -2,9 +2,9 @@ package api
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"strconv"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/google/uuid"
 
 	"tandem/shard"

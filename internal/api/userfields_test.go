@@ -1,10 +1,9 @@
 package api
 
 import (
+	"encoding/json/v2"
 	"reflect"
 	"testing"
-
-	"github.com/go-json-experiment/json"
 
 	"tandem/internal/fieldtest"
 	"tandem/shard"

@@ -1,12 +1,11 @@
 package router
 
 import (
+	"encoding/json/jsontext"
 	"math"
 	"math/bits"
 	"slices"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/shard"
 	"tandem/shard/search"

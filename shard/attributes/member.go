@@ -1,10 +1,9 @@
 package attributes
 
 import (
+	"encoding/json/jsontext"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Next returns the name or value that follows the first byte of text, and the rest. text is the remainder of an object

@@ -3,9 +3,8 @@ package search
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json/jsontext"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/shard"
 )

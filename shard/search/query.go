@@ -1,11 +1,10 @@
 package search
 
 import (
+	"encoding/json/jsontext"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Query selects users. It converts to search.Query.

@@ -2,12 +2,11 @@ package importer
 
 import (
 	"cmp"
+	"encoding/json/v2"
 	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
-
-	"github.com/go-json-experiment/json"
 
 	"tandem/cli/internal/bulk"
 	"tandem/cli/internal/lookup"

@@ -2,6 +2,7 @@ package codec
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"encoding/xml"
 	"fmt"
 	"io"
@@ -9,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/xuri/excelize/v2"
 )
 

@@ -2,11 +2,10 @@ package fields
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/systems"

@@ -2,12 +2,11 @@ package fields
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/moment"
 	"tandem/cli/userfile/members"

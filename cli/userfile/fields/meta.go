@@ -2,13 +2,12 @@ package fields
 
 import (
 	"cmp"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"tandem/cli/moment"
 	"tandem/cli/userfile/members"

@@ -3,12 +3,11 @@ package fields
 import (
 	"bytes"
 	"cmp"
+	"encoding/json/jsontext"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/systems"

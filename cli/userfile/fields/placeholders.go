@@ -1,10 +1,9 @@
 package fields
 
 import (
+	"encoding/json/jsontext"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/systems"

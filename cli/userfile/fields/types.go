@@ -2,14 +2,13 @@ package fields
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/moment"
 	"tandem/cli/userfile/members"

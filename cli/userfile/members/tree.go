@@ -1,9 +1,8 @@
 package members
 
 import (
+	"encoding/json/jsontext"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Tree is a value in which many paths are looked up. Unlike At, it parses each object only once.

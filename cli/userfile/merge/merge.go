@@ -4,11 +4,10 @@ package merge
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"

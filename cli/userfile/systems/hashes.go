@@ -2,12 +2,11 @@ package systems
 
 import (
 	"cmp"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 )
 
 // selfDescribing lists the hashers of Clerk whose digests say how to verify them.

@@ -4,12 +4,11 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"
