@@ -55,10 +55,6 @@ func TestAQuerySurveysHalfOfTheNodes(t *testing.T) {
 		for node := range nodes {
 			r.await(node, true)
 		}
-		r.until("a heartbeat has shown that some node is fit for a survey", func() bool {
-			frames, _, _ := r.queryFrames("/api/user/count", nil)
-			return nodes == 3 || slices.ContainsFunc(frames, isOnlySurvey)
-		})
 
 		revision := shard.RevisionOf(r.store.Views, &r.service.Router.Views.Load().Topology)
 		for _, path := range surveyedPaths {
@@ -121,13 +117,9 @@ func TestASearchUsesNothingFromAFailedSurvey(t *testing.T) {
 // The leader responds without a confirmation. That is enough only if its backup replica knows of no later views.
 func TestAGetSurveysTheBackup(t *testing.T) {
 	t.Parallel()
-	r := &resizingRig{rig: newRigWithNodeTimeout(t, ample, ample, ample/4)}
+	r := newRigWithNodeTimeout(t, ample, ample, ample/4)
 	id := r.idLedBy(0, "u")
 	r.store.Put(shard.Record{ID: id})
-	r.until("a heartbeat has shown that the backup is fit for a survey", func() bool {
-		frames, _, _ := r.queryFrames("/api/user/"+id, nil)
-		return isSurveyed(frames[0])
-	})
 	if frames, _, touched := r.queryFrames("/api/user/"+id, nil); len(frames) != 1 || touched != 2 {
 		t.Errorf("got %d attempts and %d nodes, want 1 and 2", len(frames), touched)
 	}

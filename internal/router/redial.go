@@ -91,6 +91,7 @@ func runLink(router *Router, link *Link) {
 				link.conduct.Store(&conduct{})
 			}
 			lastProcess = s.process
+			noteConduct(router, link, observation{connected: true}) // so that a survey may ask the node at once
 
 			router.metrics.LinksUp(link.name, 1)
 			err = serveLink(router, link, s)

@@ -14,7 +14,7 @@ import (
 // wrong, and so leave it its shards. Requests then go to the other replica, which relays them (rule R21). Wherever the
 // node is needed, it is waited for like any slow one.
 
-// conduct is what a link knows about how promptly its node responds, as of its latest tick or failure.
+// conduct is what a link knows about how promptly its node responds, as of its latest handshake, tick or failure.
 type conduct struct {
 	lapses    lag.Record
 	delay     lag.Peak // of pings, and of the link's own ticks
@@ -22,7 +22,7 @@ type conduct struct {
 	straggles bool // all links to the node are on probation; a queue of requests delays only some of them
 }
 
-// observation is what a tick or a failure has shown about a link.
+// observation is what a handshake, a tick or a failure has shown about a link.
 type observation struct {
 	began, waited int64 // the wait that may be a lapse
 	delay         int64 // the longest delay, whether of the node or of this process
