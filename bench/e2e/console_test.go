@@ -82,11 +82,11 @@ func openBrowser(t *testing.T, address string) browser {
 		case *runtime.EventExceptionThrown:
 			b.errors <- (&chromedp.ExceptionError{ExceptionDetails: e.ExceptionDetails}).Error()
 		case *runtime.EventConsoleAPICalled:
-			if e.Type == runtime.APITypeError {
+			if e.Type == runtime.ConsoleAPICalledTypeError {
 				b.errors <- fmt.Sprint(e.Args)
 			}
 		case *log.EventEntryAdded:
-			if e.Entry.Level == log.LevelError {
+			if e.Entry.Level == log.EntryLevelError {
 				b.errors <- e.Entry.Text + " " + e.Entry.URL
 			}
 		}

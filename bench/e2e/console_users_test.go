@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/chromedp"
-
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/internal/cli/dev"
 	"tandem/shard"

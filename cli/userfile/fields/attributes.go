@@ -159,7 +159,7 @@ func setAttributes(user *Object, others []members.Member, rules Rules, isRow boo
 		text, fault = attributes.Normalize(own)
 	}
 	if fault != nil && !own.IsValid() {
-		return fmt.Errorf(`%w; write JSON with straight quotes, as in {"role":"admin"}`, fault)
+		return fmt.Errorf(`%w; write JSON with straight quotes, as in {"role":"admin"}`, *fault)
 	}
 	if fault != nil {
 		return fault
@@ -179,7 +179,7 @@ func setAttributes(user *Object, others []members.Member, rules Rules, isRow boo
 
 	switch {
 	case fault != nil && fault.Reason == attributes.Repeated:
-		return fmt.Errorf("%w: --attributes finds it twice, so rename that column or field", fault)
+		return fmt.Errorf("%w: --attributes finds it twice, so rename that column or field", *fault)
 	case fault != nil:
 		return fault
 	}
