@@ -45,17 +45,19 @@ const (
 
 type flags struct {
 	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and like postgres takes part only in the throughput. etcd-fast has a shorter election timeout, and takes no part in the throughput. nats-cas updates by a get and a conditional put, and takes part only in the updates. With postgres or --other, sign-ups with a unique email are measured too." enum:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats,nats-cas" default:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats,nats-cas"`
-	Only    string   `help:"Run only one part: throughput, failover or sickness." enum:",throughput,failover,sickness" default:"" placeholder:"PART"`
-	Strict  bool     `help:"Also fail if a target for the throughput or the memory is missed."`
+	Only    string   `help:"Run only one part: throughput, counter (16 callers increment one account, in tandem and postgres), failover or sickness." enum:",throughput,counter,failover,sickness" default:"" placeholder:"PART"`
+	Strict  bool     `help:"Also fail if a target for the throughput, the counter or the memory is missed."`
 
-	Rounds   int           `help:"Number of throughput rounds." default:"5"`
+	Rounds   int           `help:"Number of rounds for the throughput and the counter." default:"5"`
 	Duration time.Duration `help:"How long each operation (update, read, create, sign-up) is measured in a round." default:"3s"`
 	Callers  []int         `help:"Numbers of concurrent callers, each with one request in flight. Each number gets its own rounds." default:"64,256"`
 	Users    int           `help:"Number of users that are updated and read." default:"20000"`
 	Accounts bool          `help:"Use realistic accounts of about 720 bytes, which do not compress well."`
 	Trials   int           `help:"Number of trials for each fault and each sickness." default:"3"`
 
-	ReadDuration time.Duration `help:"How long reads are measured instead. Unlike writes, they need no time for compactions." placeholder:"DURATION"`
+	ReadDuration    time.Duration `help:"How long reads are measured instead. Unlike writes, they need no time for compactions." placeholder:"DURATION"`
+	CounterDuration time.Duration `help:"How long the counter is measured in a round." default:"1m"`
+	CounterPool     int           `help:"How many of the counter's callers PostgreSQL serves at a time. The others wait in the client instead of for the row's lock, which can be faster." default:"16"`
 
 	SyncDelay string `help:"Emulate a slow disk by adding this time, such as 2ms, to each durable write of every server." placeholder:"DURATION"`
 
@@ -73,8 +75,10 @@ func (f flags) Validate() error {
 	switch {
 	case len(f.Callers) == 0 || min(f.Rounds, f.Trials, slices.Min(f.Callers)) < 1 || f.Duration <= 0:
 		return errors.New("--rounds, --trials, --callers and --duration must be positive")
-	case f.ReadDuration < 0:
-		return errors.New("--read-duration must be positive")
+	case f.ReadDuration < 0 || f.CounterDuration <= 0:
+		return errors.New("--read-duration and --counter-duration must be positive")
+	case f.CounterPool < 1:
+		return errors.New("--counter-pool must be positive")
 	case len(slices.Compact(slices.Sorted(slices.Values(f.Callers)))) < len(f.Callers):
 		return errors.New("--callers must not repeat a number")
 	case f.Users < slices.Max(f.Callers):
@@ -111,11 +115,12 @@ func compare(ctx context.Context, f flags) error {
 		return fmt.Errorf(`--sync-delay, as set by "make compare SYNC_DELAY=2ms": %w`, err)
 	}
 
-	p := plan{Site: system.Site{Dir: f.Dir, Port: f.Port, Disk: disk}, Progress: os.Stderr,
+	p := plan{Site: system.Site{Dir: f.Dir, Port: f.Port, Disk: disk, CounterPool: f.CounterPool}, Progress: os.Stderr,
 		ClientEnv: []string{fmt.Sprint("GOGC=", gcPercent), fmt.Sprint("GOMAXPROCS=", runtime.GOMAXPROCS(0))}}
 	setup := measure.Setup{Cores: runtime.NumCPU(), Callers: f.Callers[0], CallerCounts: f.Callers, Users: f.Users,
 		Rounds: f.Rounds, Seconds: f.Duration.Seconds(), Trials: f.Trials, Accounts: f.Accounts,
-		SyncDelay: f.SyncDelay, ReadSeconds: f.ReadDuration.Seconds()}
+		SyncDelay: f.SyncDelay, ReadSeconds: f.ReadDuration.Seconds(), CounterSeconds: f.CounterDuration.Seconds(),
+		CounterPool: f.CounterPool}
 	known := []system.System{system.Tandem(f.Bin), system.DirectTandem(f.Bin, f.PeersBin), system.Etcd(f.PeersBin),
 		system.FastEtcd(f.PeersBin), system.NATS(f.PeersBin), system.ConditionalNATS(f.PeersBin),
 		system.Postgres(f.PostgresBin)}
@@ -127,7 +132,9 @@ func compare(ctx context.Context, f flags) error {
 		known = append(known, system.Other(system.DirectTandem(f.Other, f.PeersBin)))
 	}
 	for _, s := range known {
-		if (s.FailoverOnly && f.Only == "throughput") || (s.ThroughputOnly && !includes(f, "throughput")) {
+		takesPart := map[string]bool{"": true, "throughput": !s.FailoverOnly, "counter": s.Increments,
+			"failover": !s.ThroughputOnly, "sickness": !s.ThroughputOnly}
+		if !takesPart[f.Only] {
 			continue
 		}
 
@@ -180,14 +187,16 @@ func compare(ctx context.Context, f flags) error {
 
 func includes(f flags, part string) bool { return f.Only == "" || f.Only == part }
 
-// loadsOf returns the loads of the throughput rounds. Sign-ups need a rival that has unique emails too, and accounts,
-// because small users share one email.
-func loadsOf(f flags) []measure.Load {
+// loadsOf returns the loads of the counter and of the throughput. Sign-ups need a rival that has unique emails too, and
+// accounts, because small users share one email.
+func loadsOf(f flags) (loads []measure.Load) {
+	if includes(f, "counter") {
+		loads = append(loads, measure.Load{Callers: measure.CounterCallers, Duration: f.CounterDuration, Counter: true})
+	}
 	if !includes(f, "throughput") {
-		return nil
+		return loads
 	}
 
-	var loads []measure.Load
 	for _, n := range f.Callers {
 		loads = append(loads, measure.Load{Callers: n, Users: f.Users, Duration: f.Duration, Accounts: f.Accounts,
 			ReadDuration: f.ReadDuration})

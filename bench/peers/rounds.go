@@ -31,7 +31,7 @@ type plan struct {
 // runRounds measures every system once in each round, under one load.
 func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]loop.Sample, error) {
 	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool {
-		return s.FailoverOnly || (load.SignUps && !s.UniqueEmails)
+		return s.FailoverOnly || (load.SignUps && !s.UniqueEmails) || (load.Counter && !s.Increments)
 	})
 	p.Site.UniqueEmails = load.SignUps
 	limit := allowance + 4*load.Duration + load.ReadDuration

@@ -153,6 +153,8 @@ func call(ctx context.Context, p phase, i int, began time.Time) tally {
 		case Read:
 			user = rand.IntN(len(p.versions))
 			version = p.versions[user]
+		case Increment:
+			user = 0
 		}
 
 		u := SmallUser(p.base+user, version)

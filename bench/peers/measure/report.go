@@ -30,7 +30,9 @@ type Setup struct {
 	CallerCounts []int `json:"callerCounts"`
 	Accounts     bool  `json:"accounts"`
 
-	ReadSeconds float64 `json:"readSeconds,omitzero"` // replaces Seconds for reads
+	ReadSeconds    float64 `json:"readSeconds,omitzero"` // replaces Seconds for reads
+	CounterSeconds float64 `json:"counterSeconds,omitzero"`
+	CounterPool    int     `json:"counterPool,omitzero"` // see system.Site
 
 	SyncDelay string `json:"syncDelay,omitempty"` // what bench/fault/syncdelay adds to each durable write
 }
@@ -46,6 +48,7 @@ type SystemInfo struct {
 type Report struct {
 	Setup      Setup               `json:"setup"`
 	Throughput []ThroughputSummary `json:"throughput,omitempty"`
+	Counter    []ThroughputSummary `json:"counter,omitempty"`
 	Targets    []Target            `json:"targets,omitempty"`
 	Failover   []FailoverSummary   `json:"failover,omitempty"`
 	Samples    []loop.Sample       `json:"samples,omitempty"`
@@ -99,19 +102,15 @@ func NewReport(setup Setup, samples []loop.Sample, trials []Trial) Report {
 
 	for _, callers := range setup.CallerCounts {
 		for _, operation := range []string{loop.Create, loop.Update, loop.Read, SignUp} {
-			rivals := slices.DeleteFunc(slices.Clone(samples), func(s loop.Sample) bool {
-				return s.Callers != callers || s.Operation != operation
-			})
-			for _, s := range setup.Systems {
-				if own := samplesOf(rivals, s.Name); len(own) > 0 {
-					r.Throughput = append(r.Throughput, summarizeRounds(s, own, rivals))
-				}
-			}
+			r.Throughput = append(r.Throughput, summarizeLoad(setup.Systems, samples, operation, callers)...)
 		}
 	}
 	if !setup.Accounts && setup.SyncDelay == "" { // the goals are for small users on a fast disk
 		r.Targets = targetsOf(r.Throughput)
 	}
+
+	r.Counter = summarizeLoad(setup.Systems, samples, loop.Increment, CounterCallers)
+	r.Targets = append(r.Targets, counterTargets(r.Counter, setup.SyncDelay)...)
 
 	for _, fault := range []string{Kill, Pause} {
 		for _, s := range setup.Systems {
@@ -147,6 +146,20 @@ func samplesOf(samples []loop.Sample, system string) []loop.Sample {
 // rowsWith returns the summaries for a number of callers.
 func rowsWith(rows []ThroughputSummary, callers int) []ThroughputSummary {
 	return slices.DeleteFunc(slices.Clone(rows), func(t ThroughputSummary) bool { return t.Callers != callers })
+}
+
+// summarizeLoad returns a summary for each system that has samples of an operation with a number of callers.
+func summarizeLoad(systems []SystemInfo, samples []loop.Sample, operation string, callers int) (
+	rows []ThroughputSummary) {
+	rivals := slices.DeleteFunc(slices.Clone(samples), func(s loop.Sample) bool {
+		return s.Callers != callers || s.Operation != operation
+	})
+	for _, s := range systems {
+		if own := samplesOf(rivals, s.Name); len(own) > 0 {
+			rows = append(rows, summarizeRounds(s, own, rivals))
+		}
+	}
+	return rows
 }
 
 // summarizeRounds summarizes a system's own samples. rivals has those of all systems under the same load.
@@ -236,6 +249,13 @@ func Text(r Report) string {
 		writeThroughput(w, rows)
 		fmt.Fprint(w, "\nSpace of all servers after the updates, in MiB\n")
 		writeFootprints(w, rows)
+	}
+	if len(r.Counter) > 0 {
+		fmt.Fprintf(w, "\nCounter: %d callers increment one account, with a condition; medians of %d × %g s\n",
+			CounterCallers, r.Setup.Rounds, r.Setup.CounterSeconds)
+		fmt.Fprintf(w, "PostgreSQL serves %d at a time. Each round without failures ended with the exact balance.\n",
+			r.Setup.CounterPool)
+		writeThroughput(w, r.Counter)
 	}
 	if len(r.Targets) > 0 {
 		fmt.Fprint(w, "\nTargets; of the direct transport unless they name REST\n")

@@ -156,3 +156,19 @@ func TestChart(t *testing.T) {
 		t.Errorf("stale reads are not marked in %s", chart)
 	}
 }
+
+func TestCounterTargetsDependOnTheDisk(t *testing.T) {
+	samples := []loop.Sample{
+		{System: Baseline, Operation: loop.Increment, Callers: 16, Rate: 500, Max: 251},
+		{System: "postgres", Operation: loop.Increment, Callers: 16, Rate: 100, Failed: 1},
+	}
+	own := []Target{{"failed increments over REST", 16, 0, 0, true}, {"slowest increment over REST, ms", 16, 250, 251, false}}
+	const ratio = "increments over REST, ratio to postgres"
+
+	for delay, want := range map[string][]Target{"": {{ratio, 16, 3, 5, true}}, "2ms": {{ratio, 16, 8, 5, false}}, "9ms": nil} {
+		r := NewReport(Setup{Systems: []SystemInfo{{Name: Baseline}, {Name: "postgres"}}, SyncDelay: delay}, samples, nil)
+		if !slices.Equal(r.Targets, slices.Concat(own, want)) || !strings.Contains(Text(r), "Counter: 16 callers") {
+			t.Errorf("delay %q: got %s", delay, Text(r))
+		}
+	}
+}

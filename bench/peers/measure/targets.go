@@ -3,6 +3,7 @@ package measure
 import (
 	"fmt"
 	"io"
+	"time"
 
 	"tandem/bench/peers/loop"
 )
@@ -57,6 +58,30 @@ func targetsOf(rows []ThroughputSummary) []Target {
 	if peak > 0 {
 		targets = append(targets, Target{"client's peak memory, MiB", memoryCallers, maxClientMiB, peak,
 			peak < maxClientMiB})
+	}
+	return targets
+}
+
+// CounterCallers is how many callers increment one account.
+const CounterCallers = 16
+
+// counterGoals has the least ratio of Tandem's increments to PostgreSQL's, by the time that is added to each sync.
+var counterGoals = map[time.Duration]float64{0: 3, 2 * time.Millisecond: 8}
+
+// counterTargets returns the targets for which the counter has measurements.
+func counterTargets(rows []ThroughputSummary, syncDelay string) (targets []Target) {
+	delay, _ := time.ParseDuration(syncDelay) // 0 for ""
+	budget := milliseconds(probeTimeout)
+
+	for _, t := range rows {
+		if t.System.Name == Baseline {
+			targets = append(targets,
+				Target{"failed increments over REST", t.Callers, 0, float64(t.Failed), t.Failed == 0},
+				Target{"slowest increment over REST, ms", t.Callers, budget, t.Max, t.Max <= budget})
+		} else if least := counterGoals[delay]; least > 0 && t.Ratio.Max > 0 {
+			name := "increments over REST, ratio to " + t.System.Name
+			targets = append(targets, Target{name, t.Callers, least, t.Ratio.Median, t.Ratio.Median >= least})
+		}
 	}
 	return targets
 }

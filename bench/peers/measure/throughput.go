@@ -24,6 +24,7 @@ type Load struct {
 	Duration time.Duration
 	Accounts bool
 	SignUps  bool // measure only creates, on a cluster with unique emails
+	Counter  bool // measure only increments of one account
 
 	ReadDuration time.Duration // 0 for Duration
 	UpdatesOnly  bool
@@ -67,8 +68,12 @@ func Throughput(ctx context.Context, c system.Cluster, load Load) ([]loop.Sample
 
 	round := loop.Round{Users: load.Users, Operations: operations, Duration: load.Duration,
 		ReadDuration: load.ReadDuration, Servers: c.Servers(), Dir: load.Dir, Callers: callers, Accounts: load.Accounts}
+	run := loop.Run
+	if load.Counter {
+		run = loop.RunCounter
+	}
 
-	samples, err := loop.Run(ctx, round)
+	samples, err := run(ctx, round)
 	for i := range samples {
 		samples[i].ClientMemory = 0 // this process has also run the other systems' clients
 	}

@@ -25,12 +25,18 @@ func CheckUniqueEmails(ctx context.Context, send loop.Caller) error {
 	return send(ctx, loop.Create, u)
 }
 
+// incrementer is the Client of a System with Increments.
+type incrementer interface{ Increment(key string) error }
+
 // CallersOf returns a caller for each client. If the store merges attributes, an update sends only the changed ones.
 func CallersOf(clients []Client, merges bool) []loop.Caller {
 	callers := make([]loop.Caller, len(clients))
 	for i, client := range clients {
 		var value []byte
 		callers[i] = func(ctx context.Context, operation string, u loop.User) error {
+			if operation == loop.Increment {
+				return client.(incrementer).Increment(u.ID)
+			}
 			if merges && operation == loop.Update {
 				u.Attributes = u.Patch
 			}

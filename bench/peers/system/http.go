@@ -15,8 +15,11 @@ import (
 
 const (
 	bufferSize  = 4096
-	writeHeader = " /api/user/ HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: "
+	writeHeader = " HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: "
 	readHeader  = " HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"
+
+	incrementQuery = "?if=attributes.credits%3E%3D5"
+	incrementBody  = `{"increment":{"attributes.credits":-5}}`
 )
 
 // httpCaller is a minimal HTTP/1.1 client on one connection, without pipelining. It is as cheap in CPU time as wrk.
@@ -32,12 +35,22 @@ func newHTTPCaller(conn net.Conn) httpCaller {
 }
 
 func (c httpCaller) Create(_ context.Context, _ string, value []byte) error {
-	_, err := c.exchange(appendWrite(c.request, "POST", value), http.StatusCreated)
+	b := append(c.request, "POST /api/user/"...)
+	_, err := c.exchange(appendWrite(b, value), http.StatusCreated)
 	return err
 }
 
 func (c httpCaller) Update(_ context.Context, _ string, value []byte) error {
-	_, err := c.exchange(appendWrite(c.request, "PUT", value), http.StatusOK)
+	b := append(c.request, "PUT /api/user/"...)
+	_, err := c.exchange(appendWrite(b, value), http.StatusOK)
+	return err
+}
+
+func (c httpCaller) Increment(key string) error {
+	b := append(c.request, "PATCH /api/user/"...)
+	b = append(b, key...)
+	b = append(b, incrementQuery...)
+	_, err := c.exchange(appendWrite(b, []byte(incrementBody)), http.StatusOK)
 	return err
 }
 
@@ -47,8 +60,8 @@ func (c httpCaller) Read(_ context.Context, key string) ([]byte, error) {
 	return c.exchange(append(b, readHeader...), http.StatusOK)
 }
 
-func appendWrite(b []byte, method string, value []byte) []byte {
-	b = append(b, method...)
+// appendWrite completes a request whose method and path are in b.
+func appendWrite(b, value []byte) []byte {
 	b = append(b, writeHeader...)
 	b = strconv.AppendInt(b, int64(len(value)), 10)
 	b = append(b, "\r\n\r\n"...)

@@ -35,6 +35,11 @@ const (
 	updateSQL = `UPDATE users SET name = $2, email = $3, "group" = $4, attributes = attributes || $5 WHERE id = $1`
 	readSQL   = `SELECT id, name, email, "group", attributes FROM users WHERE id = $1`
 
+	// It returns only the balance, while Tandem returns the whole account.
+	incrementSQL = `UPDATE users
+		SET attributes = jsonb_set(attributes, '{credits}', to_jsonb((attributes->'credits')::numeric - 5))
+		WHERE id = $1 AND (attributes->'credits')::numeric >= 5 RETURNING (attributes->'credits')::bigint`
+
 	standbySQL = `SELECT FROM pg_stat_replication WHERE sync_state = 'sync' AND state = 'streaming'`
 
 	// The CPU time of a process that has exited cannot be read, so this omits the short-lived ones.
@@ -48,13 +53,15 @@ func Postgres(bin string) System {
 		bin = filepath.Dir(slices.Max(installed))
 	}
 	return System{Name: "postgres", Binary: filepath.Join(bin, "postgres"), Start: startPostgres, ThroughputOnly: true,
-		UniqueEmails: true, Remedy: "install the package postgresql, set --postgres-bin, or leave it out of --systems"}
+		UniqueEmails: true, Increments: true,
+		Remedy: "install the package postgresql, set --postgres-bin, or leave it out of --systems"}
 }
 
 type postgresCluster struct {
-	primary *pgxpool.Pool
-	readers chan struct{} // has an element for each read in flight
-	pids    []int
+	primary      *pgxpool.Pool
+	readers      chan struct{} // has an element for each read in flight
+	incrementers chan struct{} // likewise
+	pids         []int
 }
 
 func startPostgres(ctx context.Context, binary string, at Site) (_ Cluster, processes []Process, err error) {
@@ -103,6 +110,7 @@ func startPostgres(ctx context.Context, binary string, at Site) (_ Cluster, proc
 	}
 
 	c := postgresCluster{primary: pools[0], readers: make(chan struct{}, postgresReaders)}
+	c.incrementers = make(chan struct{}, cmp.Or(at.CounterPool, postgresConnections))
 	err = Await(ctx, processes, func(ctx context.Context) error { return c.primary.QueryRow(ctx, standbySQL).Scan() })
 	if err == nil {
 		_, err = c.primary.Exec(ctx, schemaSQL)
@@ -163,6 +171,12 @@ func (c postgresCluster) Callers(_ context.Context, n int) ([]loop.Caller, error
 
 // send runs one statement, which pgx has prepared. Unlike in Tandem, a write does not return the user.
 func (c postgresCluster) send(ctx context.Context, operation string, u loop.User) error {
+	if operation == loop.Increment {
+		c.incrementers <- struct{}{}
+		err := c.primary.QueryRow(ctx, incrementSQL, u.ID).Scan(new(int64))
+		<-c.incrementers
+		return err
+	}
 	if operation == loop.Read {
 		var got loop.User
 		c.readers <- struct{}{}

@@ -39,6 +39,11 @@ func TestPostgresServesARound(t *testing.T) {
 		t.Errorf("reading updated accounts: %+v, %v", samples, err)
 	}
 
+	samples, err = loop.RunCounter(t.Context(), loop.Round{Callers: callers, Duration: 100 * time.Millisecond})
+	if err != nil || samples[0].Failed > 0 {
+		t.Errorf("incrementing: %+v, %v", samples, err)
+	}
+
 	for _, step := range []struct {
 		operation string
 		version   int

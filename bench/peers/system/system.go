@@ -38,6 +38,7 @@ type System struct {
 	ThroughputOnly bool // skip the trials with faults; otherwise the cluster must be Electing
 	UpdatesOnly    bool // skip reads and creates, because only its updates set it apart from another system
 	UniqueEmails   bool // it supports Site.UniqueEmails
+	Increments     bool // its callers support loop.Increment
 
 	// Program, if set, runs the throughput rounds in a process of its own.
 	Program string
@@ -50,6 +51,7 @@ type Site struct {
 	Disk SlowDisk
 
 	UniqueEmails bool
+	CounterPool  int // how many increments PostgreSQL gets at a time; 0 for one per connection
 }
 
 // Addr returns the loopback address with the site's i-th port.

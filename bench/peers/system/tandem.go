@@ -22,14 +22,15 @@ const tandemShards = 24
 
 // Tandem returns Tandem with its default settings, using the binaries in the directory bin.
 func Tandem(bin string) System {
-	return System{Name: "tandem", Binary: filepath.Join(bin, "tandem"), Start: startTandem, UniqueEmails: true}
+	return System{Name: "tandem", Binary: filepath.Join(bin, "tandem"), Start: startTandem, UniqueEmails: true,
+		Increments: true}
 }
 
 // DirectTandem is Tandem, called through its Go client without the gateway. peersBin has the program that does so.
 func DirectTandem(bin, peersBin string) System {
 	s := Tandem(bin)
 	s.Name, s.Program = "tandem-direct", filepath.Join(peersBin, "direct")
-	s.ThroughputOnly = true
+	s.ThroughputOnly, s.Increments = true, false
 	return s
 }
 
@@ -37,6 +38,7 @@ func DirectTandem(bin, peersBin string) System {
 func Other(s System) System {
 	s.Name = strings.Replace(s.Name, "tandem", "other", 1)
 	s.Remedy = "--other must be the bin directory of a build"
+	s.Increments = false // the other build may be older than they are
 	return s
 }
 
