@@ -45,6 +45,7 @@ type Client struct {
 	// What the With functions and Failover set.
 	meta        bool                         // users come with their meta
 	private     bool                         // users come with their private attributes
+	condition   string                       // the filter that an update or a delete requires; "" for none
 	warn        func(string)                 // gets the warning about a query; may be nil
 	noteSource  func(string, api.ScanReason) // is told what has served a query; may be nil
 	noteDoubt   func()                       // is told of each attempt that may yet execute; may be nil

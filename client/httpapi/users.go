@@ -38,6 +38,23 @@ func WithMeta(c Client) Client {
 	return c
 }
 
+// WithCondition returns a client whose UpdateUser and DeleteUser fail unless the user matches a filter. An empty filter
+// is no condition.
+func WithCondition(c Client, filter string) Client {
+	c.condition = filter
+
+	return c
+}
+
+// conditionQuery returns the query of an update or a delete.
+func conditionQuery(c Client) url.Values {
+	if c.condition == "" {
+		return nil
+	}
+
+	return url.Values{"if": {c.condition}}
+}
+
 // WithWarnings returns a client that calls warn for each page or count whose query may not mean what was intended.
 func WithWarnings(c Client, warn func(text string)) Client {
 	c.warn = warn
@@ -150,6 +167,11 @@ type Fields struct {
 	Group *int64  `json:"group,omitzero"`
 
 	Attributes jsontext.Value `json:"attributes,omitzero"` // in an update, a merge patch
+
+	// The operations of an update, by path.
+	Increment map[string]jsontext.Value   `json:"increment,omitempty"`
+	Add       map[string][]jsontext.Value `json:"add,omitempty"`
+	Remove    map[string][]jsontext.Value `json:"remove,omitempty"`
 }
 
 // GetUser returns a user.
@@ -168,14 +190,15 @@ func CreateUser(c Client, user Fields) (TaggedUser, error) {
 
 // UpdateUser changes a user. If ifMatch is not empty, the user's current ETag must match it.
 func UpdateUser(c Client, user Fields, ifMatch string) (TaggedUser, error) {
-	path := usersURL(c, "", nil)
+	path := usersURL(c, "", conditionQuery(c))
 
 	return decodeUser(send(c, request{method: http.MethodPut, path: path, body: user, ifMatch: ifMatch}))
 }
 
 // DeleteUser deletes a user. If ifMatch is not empty, the user's current ETag must match it.
 func DeleteUser(c Client, id, ifMatch string) error {
-	path := usersPath + "/" + url.PathEscape(id)
+	query := api.EncodeQuery(conditionQuery(c))
+	path := strings.TrimSuffix(usersPath+"/"+url.PathEscape(id)+"?"+query, "?")
 	_, err := send(c, request{method: http.MethodDelete, path: path, ifMatch: ifMatch, success: http.StatusNoContent})
 
 	return err
