@@ -22,7 +22,7 @@ type importFlags struct {
 	Omit        []string `help:"Column, top-level JSON field or attribute to leave out. Repeatable." placeholder:"NAME"`
 	Public      []string `help:"Attribute to import as public, although it looks like a secret or was private. Repeatable." placeholder:"KEY" env:"-"`
 	Attributes  bool     `help:"Keep all other columns or JSON fields as attributes. One named attributes is always read."`
-	Type        []string `help:"Type of a column or top-level JSON field that becomes an attribute: number, boolean, time or json, as in logins=number. Repeatable." placeholder:"COLUMN=TYPE" env:"-"`
+	Type        []string `help:"Type of a column or top-level JSON field that becomes an attribute: number, boolean, time, json or array, as in logins=number. An array may be JSON or PostgreSQL's {a,b}. Repeatable." placeholder:"COLUMN=TYPE" env:"-"`
 	Null        []string `help:"Text that stands for no value, such as NULL. Repeatable." placeholder:"TEXT" sep:"none" env:"-"`
 	Group       *decimal `help:"Group for the users whose group is missing, empty or null." placeholder:"N" env:"-"`
 	KeepCreated bool     `help:"Give the users the creation times that export --meta wrote, or those in --map created=COLUMN."`

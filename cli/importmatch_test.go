@@ -125,7 +125,7 @@ func TestAColumnOfUniqueElementsNeedsItsType(t *testing.T) {
 	r.URL = r.withUniqueFields("attributes.logins+each", "attributes.nick")
 	const text = "id;name;email;group;nick;logins\na;n;e;1;al;\nb;n;e;1;bo;[\"x:1\"]\n"
 
-	r.expectImport(text, "--attributes", "nothing imported", "--type logins=json")
-	r.expectImport(text, "--attributes --on-conflict=merge --dry-run", "--type logins=json")
+	r.expectImport(text, "--attributes", "nothing imported", "--type logins=array")
+	r.expectImport(text, "--attributes --on-conflict=merge --dry-run", "--type logins=array")
 	r.expectImport(text, "--attributes --type=logins=json", "2 created")
 }

@@ -106,7 +106,7 @@ func TestMergeTurnsNoValueIntoAText(t *testing.T) {
 	const flags = "--on-conflict=merge --attributes"
 
 	r.expectImport("id,admin,attributes.use.n,tags\na,false,2,y\n", flags, "1 rejected",
-		"--type admin=boolean --type use.n=number --type tags=json")
+		"--type admin=boolean --type use.n=number --type tags=array")
 	r.expectImport("id,admin,tags,gone\na,false,,now\n", flags+" --type=admin=boolean", "1 changed")
 	r.expectUser("a", `{"admin":false,"use":{"n":1},"tags":["x"],"gone":"now"}`)
 

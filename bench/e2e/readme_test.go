@@ -110,6 +110,8 @@ func TestREADMEExamples(t *testing.T) {
 	for name, text := range map[string]string{
 		"staff.csv":     "Full name;E-Mail;Group\r\nZoë Müller;zoe@example.org;3\r\n",
 		"users.json.gz": auth0.String(),
+		"accounts.ndjson": `{"id" : "1", "name" : "Jo", "email" : "jo@example.org", ` +
+			`"created" : "2023-02-08T19:18:55.232732+00:00", "attributes" : {"roles" : ["admin"], "login_blocked" : null}}`,
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

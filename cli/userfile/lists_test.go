@@ -51,6 +51,60 @@ func TestEvidentTypesAreNamed(t *testing.T) {
 	})
 }
 
+// PostgreSQL 15 wrote the cells that are accepted, apart from the one in JSON.
+func TestArrays(t *testing.T) {
+	var cases []accountCase
+	for cell, value := range map[string]string{
+		`{admin,editor}`: `["admin","editor"]`, `{}`: `[]`, `{""}`: `[""]`, `{007,1.0}`: `["007","1.0"]`,
+		`{"NULL",NULL,"null"}`:             `["NULL",null,"null"]`,
+		`{" c","d,e","{f}","g\"h","i\\j"}`: `[" c","d,e","{f}","g\"h","i\\j"]`,
+		"{\"k\nl\",\u00a0é,it's,a:b,[x]}":  "[\"k\\nl\",\"\u00a0é\",\"it's\",\"a:b\",\"[x]\"]",
+		`[0:1]={a,b}`:                      `["a","b"]`, `{{{a,b}},{{c,NULL}}}`: `[[["a","b"]],[["c",null]]]`, `[1, "a"]`: `[1,"a"]`,
+
+		`admin`: "", `{"a":1}`: "", `{Hello world}`: "", `{a, b}`: "", `{a,,b}`: "", `{a} and {b}`: "", `{a`: "",
+		`{{a},b}`: "", `{{a,b},{c},{d,e,f}}`: "", `{{{{{{{a}}}}}}}`: "",
+	} {
+		want := `{"v":` + value + "}"
+		if value == "" {
+			want = `rejected 2: "v": expected an array`
+		}
+		cases = append(cases, accountCase{"", "id,name,email,v\na,n,e,\"" + replace(cell, `"`, `""`) + `"`, want, "--type"})
+	}
+	checkAccounts(t, Options{Attributes: true, Types: []string{"v=array"}}, cases)
+}
+
+// Text in braces may be a template or a GUID, so only a flag converts it.
+func TestPostgresTypesAreOnlyNamed(t *testing.T) {
+	const start = "name,email,v\nn,e,"
+	checkAccounts(t, Options{Attributes: true}, []accountCase{
+		{"", start + "{}\nn,e,\"{a,b}\"", "add --type v=array\n", ""},
+		{"", start + "{first_name}", `{"v":"{first_name}"}`, ""},
+		{"", start + "{a}\nn,e,{Hello world}", `{"v":"{a}"}`, "--type"},
+		{"", start + "{}\nn,e,\"{\"\"a\"\":1}\"", "add --type v=json\n", ""},
+		{"", start + "t\nn,e,f", "add --type v=boolean\n", ""},
+		{"", start + "f\nn,e,m", `{"v":"f"}`, "--type"},
+	})
+}
+
+func TestCreationTimesAreOffered(t *testing.T) {
+	const table, offer = "name,email,created_at\nn,e,2023-02-08 19:18:55.232732+00", "add --keep-created --map "
+	for _, keeps := range []bool{false, true} {
+		checkAccounts(t, Options{Attributes: keeps}, []accountCase{
+			{"", table, offer + "created=created_at\n", `"meta"`},
+			{"", "name,email,Date Joined\nn,e,\nn,e,01/02/2020", offer + "'created=Date Joined'\n", ""},
+			{"", `{"name":"n","createdAt":"2023-02-08T19:18:55Z"}`, offer + "created=createdAt\n", ""},
+			{"", "name,email,registered,updated_at\nn,e,yes,2023-02-08", `"name":"n"`, offer},
+			{"", "name,email,registered\nn,e,1\nn,e,0", `"name":"n"`, offer},
+		})
+	}
+
+	checkAccounts(t, Options{KeepCreated: true, Map: []string{"created=created_at"}},
+		[]accountCase{{"", table, `"created":"2023-02-08T19:18:55.232Z"`, offer}})
+	for _, declined := range []Options{{Map: []string{"created="}}, {Omit: []string{"created_at"}}} {
+		checkAccounts(t, declined, []accountCase{{"", table, `"name":"n"`, offer}})
+	}
+}
+
 func TestUsualTitles(t *testing.T) {
 	const mo = `"name":"Mo Ek","email":"mo@x"`
 	checkAccounts(t, Options{}, []accountCase{

@@ -30,7 +30,7 @@ var typeGuesses = []typeGuess{
 	{kind: fields.Boolean},
 	{kind: fields.Time}, {fields.Time, "--date-order", moment.DayFirst}, {fields.Time, "--date-order", moment.MonthFirst},
 	{kind: fields.Number}, {fields.Number, "--decimal", fields.Point}, {fields.Number, "--decimal", fields.Comma},
-	{kind: fields.JSON},
+	{kind: fields.JSON}, {kind: fields.Array},
 }
 
 // Digits can mean anything, so the title of their column decides.
@@ -67,6 +67,10 @@ func tryTypes(r reading, c *columnTypes, e *entry) error {
 		return nil
 	}
 
+	if title := fields.UnreadCreated(&e.user, e.layout); title != "" && unnoted(r, noteCreated, title) != nil {
+		r.Note(fmt.Sprintf(noteCreated, title, shell.Word("created="+title)))
+	}
+
 	for _, member := range fields.Untyped(&e.user) {
 		guesses, isKnown := c.guesses[member.Name]
 		if sortableTime.Match(member.Value) || (!isKnown && len(c.guesses) == maxTriedColumns) {
@@ -100,7 +104,8 @@ func isEvident(kind, title string, value jsontext.Value) bool {
 
 	switch kind {
 	case fields.Boolean:
-		return (!isDigits && len(text) > 1) || booleanTitle.MatchString(title)
+		isPostgres := text == "t" || text == "f"
+		return (!isDigits && len(text) > 1) || isPostgres || booleanTitle.MatchString(title)
 	case fields.Time:
 		isNumber := isDigits || (value.Kind() == '{' && !fields.IsMongoDate(value))
 		return !isNumber || timeTitle.MatchString(title)

@@ -33,6 +33,7 @@ type Layout struct {
 	parts   nameParts
 	hasName []bool     // by column
 	blocks  []int      // the column of each of System.Blocks, or -1
+	created []int      // the column with a usual title of the creation time, if the rules read none
 	metas   []int      // the columns that may list the private attributes
 	factors []place    // those of System.Factors that have a column
 	paths   [][]string // by column: the keys in a title such as attributes.address.city
@@ -112,6 +113,9 @@ func Match(titles []string, rules Rules) *Layout {
 	}
 	l.hasName = nameColumns(keys, l.sources[Name])
 	matchParts(l, keys, rules)
+	if _, isMapped := rules.Mapping[Created]; !isMapped && !rules.KeepCreated {
+		l.created = findFirst(keys, createdTitles)
+	}
 
 	l.CanMatch = rules.Match == Names[Email] && l.Columns[Email] >= 0
 	if _, key, isAttribute := strings.Cut(rules.Match, "."); isAttribute {

@@ -65,6 +65,24 @@ func PrivateKeys(record []members.Member, l *Layout) (keys []string, err error) 
 	return keys, err
 }
 
+// UnreadCreated returns the title of a column that seems to have a user's creation time but is not read as that, or "".
+func UnreadCreated(user *Object, l *Layout) string {
+	if l.created == nil || l.omitted[l.created[0]] || user.Filled[Created] {
+		return ""
+	}
+
+	member := user.record[l.created[0]]
+	at, _, err := Cast(member.Value, Time, Rules{})
+	if err != nil { // it may only be ambiguous
+		at, _, _ = Cast(member.Value, Time, Rules{DateOrder: moment.DayFirst})
+	}
+	if at.Kind() != '"' {
+		return ""
+	}
+
+	return member.Name
+}
+
 // setCreated parses a user's creation time. An empty one is unknown.
 func setCreated(user *Object, l *Layout, rules Rules) error {
 	text := strings.TrimSpace(members.Text(user.Values[Created]))

@@ -16,6 +16,9 @@ var (
 	otherNameTitles = []string{"realname", "displayname", "contactname", "customername", "employeename"}
 	firstNameTitles = []string{"firstname", "givenname", "forename", "fname", "namefirst", "vorname"}
 	lastNameTitles  = []string{"lastname", "familyname", "surname", "lname", "namelast", "nachname"}
+	createdTitles   = []string{"createdat", "created", "createdon", "createddate", "createdtime", "createdtimestamp",
+		"createdate", "createtime", "datecreated", "creationdate", "creationtime", "insertedat", "datejoined", "joinedat",
+		"joined", "joindate", "registeredat", "registered", "userregistered", "registrationdate", "signedupat", "signupdate"}
 )
 
 // guessTitles returns the titles to read for a name or an email that has no column of its own. keys are the normalized

@@ -21,6 +21,7 @@ const (
 	Boolean = "boolean"
 	Time    = "time"
 	JSON    = "json"
+	Array   = "array"
 )
 
 // ColumnType is a value of --type.
@@ -37,8 +38,8 @@ func ParseTypes(pairs []string) (types []ColumnType, err error) {
 		}
 
 		kind := strings.ToLower(pair[at+1:])
-		if at < 1 || !slices.Contains([]string{Number, Boolean, Time, JSON}, kind) {
-			return nil, fmt.Errorf("--type %q: expected COLUMN=TYPE with the type number, boolean, time or json", pair)
+		if at < 1 || !slices.Contains([]string{Number, Boolean, Time, JSON, Array}, kind) {
+			return nil, fmt.Errorf("--type %q: expected COLUMN=TYPE with the type number, boolean, time, json or array", pair)
 		}
 		types = append(types, ColumnType{start + pair[:at], kind})
 		start = ""
@@ -68,10 +69,12 @@ func Cast(value jsontext.Value, kind string, rules Rules) (cast jsontext.Value, 
 		cast, err = parseBoolean(text)
 	case kind == Time:
 		return parseTime(text, IsMongoDate(value), rules)
+	case kind == Array:
+		cast, err = parseArray(text)
 	case jsontext.Value(text).IsValid():
 		cast = jsontext.Value(text)
 	default:
-		err = errors.New(`expected JSON with double quotes, such as ["a","b"]`)
+		err = errors.New(`expected JSON with double quotes, such as ["a","b"]; PostgreSQL's {a,b} needs the type array`)
 	}
 
 	return cast, false, err

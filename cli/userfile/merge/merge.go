@@ -135,7 +135,9 @@ func missingTypes(change Change, stored, line api.User) string {
 			kind = fields.Boolean
 		case '0':
 			kind = fields.Number
-		case '[', '{':
+		case '[':
+			kind = fields.Array
+		case '{':
 			kind = fields.JSON
 		}
 		if kind != "" && kindAt(given, path) == '"' {
