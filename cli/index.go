@@ -71,8 +71,13 @@ func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
 			fmt.Fprintf(table, "%s\t%s\t-\t-\t-\n", printable(i.Name), i.State)
 			continue
 		}
+		size := humanize.IBytes(i.Bytes)
+		if i.Bytes == 0 && all.Users > 0 { // RocksDB's files lack the entries that are still in its memtables
+			size = "unknown"
+			fmt.Fprintf(&advice, "the index %s is empty, or so new that the nodes have not flushed it\n", printable(i.Name))
+		}
 		fmt.Fprintf(table, "%s\t%s\t%d %%\t%d of %d\t%s\n", printable(i.Name), i.State, int(100*i.Done),
-			i.ReadyReplicas, 2*all.Shards, humanize.IBytes(i.Bytes))
+			i.ReadyReplicas, 2*all.Shards, size)
 	}
 	_ = table.Flush() // writing to a strings.Builder cannot fail
 	text.WriteString(constraintTable(all.Unique))

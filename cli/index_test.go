@@ -47,6 +47,8 @@ func TestIndexCommands(t *testing.T) {
 		want      string // text that must appear in the output or the log
 	}{
 		{"list", []any{emailIndex(3, api.IndexBuilding, 12)}, 0, "email  building  25 %  12 of 48        3.0 MiB\ngroup  off "},
+		{"list", []any{withName(api.IndexReady)}, 0, "0 of 48         unknown\n"},
+		{"list", []any{withName(api.IndexReady)}, 0, "the index name is empty, or so new"},
 		{"list -o json", []any{ready}, 0, `"state":"ready"`},
 		{"list", []any{http.StatusForbidden}, exitDenied, "token"},
 		{"create email --dry-run", []any{small, ready}, 0, "and 3.0 KiB in all.\n"},
