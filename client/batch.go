@@ -62,7 +62,11 @@ func (c Client) Batch(ctx context.Context, ops ...Op) ([]Result, error) {
 	return results, first
 }
 
-func costOf(op *Op) int { return 1 + shard.RecordText(&op.record)/bytesPerCost }
+func costOf(op *Op) int {
+	operations := len(op.operations.Increment) + len(op.operations.Add) + len(op.operations.Remove)
+
+	return 1 + (shard.RecordText(&op.record)+operations+len(op.filter))/bytesPerCost
+}
 
 // partSize returns how many writes from the front of ops can be sent together. They are valid and have different users,
 // so that any of them can be retried without overtaking another. An invalid write is a part of its own.

@@ -23,7 +23,7 @@ var (
 	// ErrNotUnique means that another user has the same value in a unique field, or that a lookup found several users.
 	ErrNotUnique = errors.New("value is not unique")
 
-	// ErrPreconditionFailed means that the user has changed, or does not exist.
+	// ErrPreconditionFailed means that the user has changed or does not exist, or does not match the filter of [If].
 	ErrPreconditionFailed = errors.New("precondition failed")
 
 	// ErrInvalid means that a user, a query or a setting is invalid, or that a query needs an index that is missing.
@@ -120,6 +120,8 @@ var statusClasses = map[int]error{
 	http.StatusPreconditionFailed: ErrPreconditionFailed,
 }
 
+const failsPrecondition = "has changed, does not exist, or does not match the condition"
+
 // publicError converts an error of package httpapi to an Error. It leaves an Error or nil as it is.
 func publicError(ctx, life context.Context, err error) error {
 	if _, isPublic := err.(Error); isPublic || err == nil {
@@ -141,7 +143,7 @@ func publicError(ctx, life context.Context, err error) error {
 	case problem.Code == api.CodeScanRefused:
 		e.Class = ErrScanRefused
 	case e.Class == ErrPreconditionFailed:
-		e.Detail = "the user has changed, or does not exist" // the gateway explains it in terms of HTTP headers
+		e.Detail = "the user " + failsPrecondition // the gateway explains it in terms of HTTP headers
 	case e.Class != nil: // the status has decided
 	case errors.Is(err, httpapi.ErrGap):
 		e.Class = ErrGap

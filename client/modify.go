@@ -31,8 +31,9 @@ func (c Client) Modify(ctx context.Context, id string, change func(User) (Patch,
 			return User{}, err
 		}
 		keepsAttributes := len(patch.Attributes) == 0 && len(patch.AttributeMap) == 0
+		computesNothing := len(patch.Increment)+len(patch.Add)+len(patch.Remove) == 0
 		keepsFields := patch.Name == nil && patch.Email == nil && patch.Group == nil
-		if keepsFields && keepsAttributes {
+		if keepsFields && keepsAttributes && computesNothing {
 			return user, nil
 		}
 

@@ -124,7 +124,7 @@ func (t restTransport) do(ctx context.Context, op Op) (User, error) {
 
 	callCtx, release := untilClosed(ctx, t)
 	defer release()
-	gateway := httpapi.WithContext(callCtx, t.gateways)
+	gateway := httpapi.WithCondition(httpapi.WithContext(callCtx, t.gateways), op.filter)
 
 	var user httpapi.TaggedUser
 	var err error
@@ -208,6 +208,7 @@ type batchLine struct {
 	Op      string         `json:"op"`
 	User    httpapi.Fields `json:"user"`
 	IfMatch string         `json:"if_match,omitzero"`
+	If      string         `json:"if,omitzero"`
 	Created string         `json:"created,omitzero"`
 }
 
@@ -215,7 +216,7 @@ var opNames = map[shard.Op]string{shard.Create: "create", shard.Update: "update"
 	shard.Delete: "delete"}
 
 func lineOf(op *Op) batchLine {
-	return batchLine{Op: opNames[op.kind], User: fieldsOf(op), IfMatch: op.ifMatch,
+	return batchLine{Op: opNames[op.kind], User: fieldsOf(op), IfMatch: op.ifMatch, If: op.filter,
 		Created: wire.FormatTime(op.record.Created)}
 }
 
@@ -236,6 +237,11 @@ func fieldsOf(op *Op) httpapi.Fields {
 	}
 	if r.Attributes != "" {
 		fields.Attributes = jsontext.Value(r.Attributes)
+	}
+	if op.edits != nil { // a member is valid or absent, and an absent one leaves its map nil
+		json.Unmarshal(op.operations.Increment, &fields.Increment)
+		json.Unmarshal(op.operations.Add, &fields.Add)
+		json.Unmarshal(op.operations.Remove, &fields.Remove)
 	}
 
 	return fields

@@ -25,6 +25,7 @@ type Unmet uint8
 const (
 	MatchUnmet  Unmet = iota + 1 // If-Match
 	UnlessUnmet                  // If-None-Match
+	FilterUnmet                  // Change.If, which Weigh does not evaluate
 )
 
 // Weigh evaluates the preconditions If-Match (match) and If-None-Match (unless) against the current record, whose id is

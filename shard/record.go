@@ -54,6 +54,10 @@ type Entry struct {
 	Attributes       string `msgpack:"-"` // as in Record
 	Created, Updated int64  `msgpack:"-"` // as in Record
 	Replaced         string `msgpack:"-"` // for the other indexes that the leader knew
+
+	// Edits is a digest of the change's edits, or 0 if it had none. The user does not show what was added to it, so only
+	// this tells a retry from another write with the same request id (rule R122).
+	Edits uint32 `msgpack:"-"`
 }
 
 // RecordOf returns the state of the user after an entry. After a delete, only the id and the version are meaningful.

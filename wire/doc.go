@@ -60,8 +60,8 @@
 //     the peer's versions yet. An older receiver skips the elements that it does not know.
 //
 // This build supports versions 11 and 12. Version 12 adds the position of a page, authrevision, authrequired, erasures,
-// the operation erase, the cluster's clock with uptime and earliest, urged, survey, the code outdated, and the named
-// of an ask and the base of a position.
+// the operation erase, the cluster's clock with uptime and earliest, urged, survey, the code outdated, the named of
+// an ask, the base of a position, and if, edits and digests.
 //
 // A greeting with the role client and the range 7 to 7 is that of the manual's client, which works with every release.
 // It stands for the lowest version that the receiver supports.
@@ -116,7 +116,8 @@
 //	3     ping         -    any                -
 //	4     pong         -    any                clock text uptime
 //	5     get          -    gw → replica       shard id revision survey epoch
-//	6     write  crc  gw → replica  shard deadline request op fields record match unless revision tokens earliest
+//	6     write        crc  gw → replica       shard deadline request op fields record match unless revision tokens
+//	                                           earliest if edits
 //	7     outcome      crc  replica → gw       result touched record times survey
 //	8     count        -    gw → replica       shards survey
 //	9     counts       -    replica → gw       counts survey
@@ -124,13 +125,13 @@
 //	11    page         crc  replica → gw       shard users more records lastepoch lsn
 //	12    ask          -    leader → backup    shard epoch stream named
 //	13    position     -    backup → leader    shard epoch lsn lastepoch base
-//	14    append       crc  leader → backup    shard epoch lsn applied entries befores replaced clock
+//	14    append       crc  leader → backup    shard epoch lsn applied entries befores replaced clock digests
 //	15    stored       -    backup → leader    shard epoch lsn
 //	16    applied      -    leader → backup    shard epoch lsn
 //	17    streamerror  -    backup → leader    shard epoch code text
 //	18    snapbegin    -    leader → backup    shard epoch lsn bytes
 //	19    snapdata     crc  leader → backup    shard epoch records
-//	20    snapend      crc  leader → backup    shard epoch lsn history entries befores replaced clock
+//	20    snapend      crc  leader → backup    shard epoch lsn history entries befores replaced clock digests
 //	21    leaseping    -    node → node        start at lease state claims lastentries sync clock urged
 //	22    leasepong    -    node → node        at state claims
 //	23    raft         crc  node → node        data
@@ -141,8 +142,10 @@
 //	28    scrub        crc  replica → replica  shard epoch lsn phase users checksum text
 //	29    cluster      crc  node → gw          revision slots ring targets learners
 //	30    witness      crc  leader → witness   shard epoch lsn lastepoch applied more entries befores replaced clock
+//	                                           digests
 //	31    fetch        -    backup → witness   shard epoch lsn at
-//	32    suffix  crc  witness → backup  shard epoch named marker base lsn history expiry entries befores replaced clock
+//	32    suffix       crc  witness → backup   shard epoch named marker base lsn history expiry entries befores
+//	                                           replaced clock digests
 //	33    changes      -    gw → node          cursors
 //	34    events       crc  node → gw          runs text entries
 //	35    snapevents   crc  leader → backup    shard epoch entries
@@ -297,6 +300,10 @@
 //	match unless            preconditions. [] is none, [1] matches a user of any version, and
 //	                        [2 epoch lsn epoch lsn …], at most 16 pairs, matches a user with one of these versions.
 //	                        The write is applied only if the user satisfies match and does not satisfy unless
+//	if                      from version 12: terms, as in selection, that must select the user of an update or a delete
+//	edits                   from version 12: [op path value …], at most 64, for an update. op is 0 increment, 1 add or
+//	                        2 remove. path is as the field of a term, and value is JSON; see shard.Edit
+//	digests                 from version 12: [entry edits …], the shard.Entry.Edits of each write that had edits
 //	tokens                  [reservation epoch lsn upto …], at most 512; see shard.Token
 //	constraints             [field state …], at most 32; see Constraint. With it, and in get and write, revision is
 //	                        that of the constraints

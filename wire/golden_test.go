@@ -44,7 +44,7 @@ func source(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(text)
+	return strings.ReplaceAll(string(text), "\n//\t"+strings.Repeat(" ", 43), " ") // a row of the table may continue
 }
 
 func TestFrameTableInDocAgreesWithLayouts(t *testing.T) {

@@ -43,7 +43,7 @@ var cliRows = map[string]row{
 	"cli/internal/filtercheck": {tool: true, imports: []string{"shard", "shard/attributes", "shard/search", "internal/api"}},
 
 	"client": {perPackage: "the Go client", imports: []string{"client/httpapi", "internal/api", "internal/router",
-		"shard", "shard/attributes", "wire", "wire/certs", "internal/host", "wire/textapi"}},
+		"shard", "shard/attributes", "shard/edit", "wire", "wire/certs", "internal/host", "wire/textapi"}},
 	"client/clienttest": {perPackage: "the Go client", imports: []string{"client", "client/httpapi"}},
 	"client/example":    {perPackage: "the example application", imports: []string{"client"}},
 	"client/httpapi": {perPackage: "the Go client", imports: []string{"internal/host", "internal/textfile", "shard", "shard/feed",

@@ -2,7 +2,7 @@ package lint
 
 // gatewayBase is what the packages of the gateway's server may import.
 var gatewayBase = with(programBase, "shard", "shard/admit", "shard/feed", "shard/attributes", "shard/search",
-	"shard/unique", "shard/spare", "shard/index", "shard/space", "shard/readiness", "internal/delays")
+	"shard/edit", "shard/unique", "shard/spare", "shard/index", "shard/space", "shard/readiness", "internal/delays")
 
 var gatewayRows = map[string]row{
 	"gateway":           {imports: with(gatewayBase, "gateway/...", "internal/api", "internal/router", "cli/shared")},

@@ -33,7 +33,7 @@ var nodeRows = map[string]row{
 	"node/leadership": {imports: with(nodeBase, "node/bus", "node/links")},
 	"node/status":     {imports: with(nodeBase, "node/bus", "node/config")},
 	"node/admin":      {imports: with(nodeBase, "node/bus", "node/config", "node/disk", "node/status", "node/walk")},
-	"node/server":     {imports: with(nodeBase, "node/admin", "node/bus", "node/reserve", "node/walk")},
+	"node/server":     {imports: with(nodeBase, "node/admin", "node/bus", "node/reserve", "node/walk", "shard/edit")},
 	"node/startup":    {imports: with(nodeBase, "node/bus", "node/config", "node/disk", "node/links")},
 
 	"node/offline":  {tool: true, imports: with(nodeBase, "node/migrate", "node/recovery", "internal/shell")},

@@ -31,7 +31,7 @@ var sharedRows = map[string]row{
 	"shard/lag":   {pure: true, imports: []string{"shard"}},
 	"shard/lease": {pure: true, imports: []string{"shard", "shard/lag", "shard/diskhealth"}},
 	"shard/replica": {pure: true, imports: []string{"shard", "shard/attributes", "shard/index", "shard/lag", "shard/unique",
-		"shard/space"}},
+		"shard/space", "shard/edit", "shard/search"}},
 	"shard/views": {pure: true, imports: []string{"shard", "shard/index", "shard/lag", "internal/unpack",
 		"shard/readiness"}, libraries: []string{raft}},
 	"shard/healing":  {pure: true, imports: []string{"shard", "shard/replica", "shard/views", "shard/space"}},
@@ -48,4 +48,5 @@ var sharedRows = map[string]row{
 	"shard/attributes": {pure: true, imports: []string{"shard"}},
 	"shard/unique":     {pure: true, imports: []string{"shard", "shard/attributes"}},
 	"shard/search":     {pure: true, imports: []string{"shard", "shard/attributes", "shard/unique"}},
+	"shard/edit":       {pure: true, imports: []string{"shard", "shard/attributes", "shard/search"}},
 }

@@ -25,6 +25,7 @@ type lineJSON struct {
 	User        jsontext.Value `json:"user"`
 	IfMatch     *string        `json:"if_match"`
 	IfNoneMatch *string        `json:"if_none_match"`
+	If          jsontext.Value `json:"if"`      // a filter; not a *string, which would take null for no condition
 	Created     jsontext.Value `json:"created"` // for replace: a time, or null for an unknown one
 }
 
@@ -64,8 +65,10 @@ func splitLines(body []byte, capacity int) ([]batchLine, *response) {
 func parseLine(text []byte, parsed *lineJSON) (writeKind, *response) {
 	*parsed = lineJSON{User: parsed.User[:0]}
 	if err := json.Unmarshal(text, parsed, json.RejectUnknownMembers(true)); err != nil {
-		if faults := api.AttributeFaults(err, "/user/attributes"); faults != nil {
-			return writeKind{}, newProblem(api.CodeInvalidField, "the user has invalid fields", faults...)
+		for _, root := range []jsontext.Pointer{"/user/attributes", "/user/increment", "/user/add", "/user/remove"} {
+			if faults := api.AttributeFaults(err, root); faults != nil {
+				return writeKind{}, newProblem(api.CodeInvalidField, "the user has invalid fields", faults...)
+			}
 		}
 
 		if semantic, ok := errors.AsType[*json.SemanticError](err); ok && semantic.Err != nil {
@@ -91,7 +94,11 @@ func parseLineUser(decoder *api.UserDecoder, parsed *lineJSON, w *userWrite) (la
 	if w.kind.op == shard.Delete && present&^api.HasID != 0 {
 		badFields = append(badFields, api.FieldError{Field: "user", Detail: "a delete takes only the id"})
 	}
+	if parsed.If != nil && w.kind.op != shard.Update && w.kind.op != shard.Delete {
+		badFields = append(badFields, api.FieldError{Field: "if", Detail: "only update and delete take a filter"})
+	}
 	w.user = user
+	w.edits, badFields = api.ParseEdits(w.kind.op, decoder.Edits, badFields)
 	w.fields, badFields = api.PrepareWrite(w.kind.op, &w.user, present, false, badFields)
 	if parsed.Created != nil {
 		w.fields |= shard.HasCreated

@@ -11,6 +11,7 @@ import (
 	"tandem/internal/router"
 	"tandem/shard"
 	"tandem/shard/admit"
+	"tandem/shard/search"
 	"tandem/shard/unique"
 	"tandem/wire"
 )
@@ -40,6 +41,9 @@ type batchLine struct {
 	shard        int
 	uniqueValues int // how many the user may gain, each of which takes a request to reserve it
 	conditions   api.Preconditions
+	filter       []search.Term
+	edits        []shard.Edit
+	claimed      string // the attributes that the line would give a user without any
 
 	hasRandomID bool            // the line names no id, so the gateway chooses one
 	request     shard.RequestID // from the batch's Idempotency-Key, or else zero until the line is sent
@@ -77,7 +81,8 @@ func deferRivals(constraints []shard.Constraint, lines []batchLine) bool {
 	deferred := map[string]bool{}                    // by user
 	for i := range lines {
 		line, id := &lines[i], lines[i].user.ID
-		for _, v := range unique.Gained(constraints, &shard.Record{}, &line.user) {
+		claimed := shard.Record{Email: line.user.Email, Group: line.user.Group, Attributes: line.claimed}
+		for _, v := range unique.Gained(constraints, &shard.Record{}, &claimed) {
 			line.uniqueValues++
 			if first, claimed := claimants[v.Reservation]; !claimed {
 				claimants[v.Reservation] = id
@@ -227,7 +232,7 @@ func lineMessage(line *batchLine) wire.Message {
 		line.request = uuid.New()
 	}
 	return wire.Message{Kind: wire.Write, Shard: uint64(line.shard), Request: line.request, Op: line.kind.op,
-		Fields: line.fields, Record: line.user}
+		Fields: line.fields, Record: line.user, If: line.filter, Edits: line.edits}
 }
 
 // countNodesTouched returns how many distinct nodes executed the lines, assuming that the views have not changed since.

@@ -46,6 +46,15 @@ func parseQuery(raw string, known []string) (values url.Values, bad []api.FieldE
 	return values, bad, nil
 }
 
+// parseStrict reports whether a write accepts a doubtful filter, as a query with strict=false does.
+func parseStrict(query url.Values) (lenient bool, bad []api.FieldError) {
+	lenient = query.Get("strict") == "false"
+	if query.Has("strict") && !lenient && query.Get("strict") != "true" {
+		bad = []api.FieldError{{Field: "strict", Detail: "expected true or false"}}
+	}
+	return lenient, bad
+}
+
 // parameterProblem returns the response to invalid query parameters, or nil if there are none.
 func parameterProblem(bad []api.FieldError) *response {
 	if len(bad) == 0 {

@@ -87,9 +87,11 @@ func conditionOn(list api.TagList, current api.EntityTag) shard.Condition {
 }
 
 // unmetDetail explains a failed precondition. current has an empty id if the user does not exist, and LSN 0 for a
-// resource without versions.
+// resource without versions. If both headers are met, the filter of a write was not.
 func unmetDetail(unmet shard.Unmet, conditions *api.Preconditions, current *shard.Record) string {
 	switch {
+	case unmet == 0:
+		return "if: the user does not match the condition"
 	case unmet == shard.UnlessUnmet && current.LSN == 0:
 		return "If-None-Match: the resource exists"
 	case unmet == shard.UnlessUnmet && conditions.IfNoneMatch.Kind == shard.AnyVersion:

@@ -6,7 +6,7 @@ import (
 
 	"tandem/internal/api"
 	"tandem/shard"
-	"tandem/shard/attributes"
+	"tandem/shard/edit"
 )
 
 // includeOf returns what a response may have of each user, given what its request has asked for. Every user that the
@@ -45,17 +45,22 @@ func privateBits(c *call) uint8 {
 
 // forbiddenWrite returns the rejection of a write that names a private attribute without the permission, or nil. The
 // leader checks that too, but only after a unique value is reserved, which shows whether anyone has it.
-func forbiddenWrite(fields uint8, user *shard.Record, private []string) *response {
-	if fields&shard.NoPrivate == 0 {
+func forbiddenWrite(c *call, w *userWrite, private []string) *response {
+	if edit.FirstNamed(&shard.Change{If: w.filter}, private) != "" {
+		c.private = true // the outcome says something about the value
+	}
+	if w.permission&shard.NoPrivate == 0 {
 		return nil
 	}
-	if key := attributes.FirstOf(user.Attributes, private); key != "" {
+
+	named := shard.Change{Attributes: w.user.Attributes, If: w.filter, Edits: w.edits}
+	if key := edit.FirstNamed(&named, private); key != "" {
 		return newProblem(api.CodeForbidden, writesPrivate+key+needsPrivate)
 	}
 	return nil
 }
 
-const writesPrivate = "writing the private attribute "
+const writesPrivate = "writing or testing the private attribute "
 
 // forbiddenQuery returns the rejection of a query that filters or orders by a private attribute without the permission,
 // or nil. Call it both before and after the query runs, for the same reason as includeOf.

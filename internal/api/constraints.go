@@ -72,7 +72,7 @@ func GroupConflicts(name string, conflicts []Conflict) (groups [][]string, notSt
 	return slices.CompactFunc(groups, slices.Equal), notStrings
 }
 
-// NotAllowed returns the fault of a write with the result NotString.
+// NotAllowed returns the fault of a write with the result WrongType.
 func NotAllowed(reply shard.Reply) FieldError {
 	const expectedString = "expected a string, because the attribute is unique"
 

@@ -43,6 +43,8 @@ var errJSON = errors.New("malformed JSON")
 
 // UserDecoder is memory that DecodeUser reuses. It is not safe for concurrent use.
 type UserDecoder struct {
+	Edits *Edits // receives those of each body, as parts of it; if it is nil, they are unknown fields
+
 	buffer  bytes.Buffer
 	decoder jsontext.Decoder
 }
@@ -57,6 +59,10 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 	d.buffer = *bytes.NewBuffer(body)
 	dec := &d.decoder
 	dec.Reset(&d.buffer, jsontext.AllowDuplicateNames(true))
+
+	if d.Edits != nil {
+		*d.Edits = Edits{}
+	}
 
 	// Open the object.
 	isObject := dec.PeekKind() == '{'
@@ -89,6 +95,12 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 
 		var detail string
 		bit := fieldBit(name)
+		member := editsMember(d.Edits, name)
+		if member != nil && *member == nil {
+			end := dec.InputOffset()
+			*member = body[end-int64(len(value)) : end]
+			continue
+		}
 		if bit == 0 || present&bit != 0 {
 			surplus++
 			if surplus > maxSurplusErrors {
@@ -96,10 +108,10 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 			}
 		}
 		switch {
+		case present&bit != 0, member != nil:
+			detail = "repeated field"
 		case bit == 0:
 			detail = "unknown field; the application's own data belongs in attributes"
-		case present&bit != 0:
-			detail = "repeated field"
 		case bit == hasMeta: // ignored, so that a client can send back a user as it has read it
 		case bit == shard.HasAttributes:
 			var fault *attributes.Fault
@@ -240,15 +252,15 @@ func setField(user *shard.Record, bit uint8, value jsontext.Value) string {
 	return ""
 }
 
-// AttributeFaults returns the invalid field if a JSON decoder failed because the attributes at root have a repeated
-// key, or nest even deeper than the decoder allows. For any other error it returns nil.
+// AttributeFaults returns the invalid field if a JSON decoder failed because the attributes or edits at root have a
+// repeated key, or nest even deeper than the decoder allows. For any other error it returns nil.
 func AttributeFaults(err error, root jsontext.Pointer) []FieldError {
 	syntax, ok := errors.AsType[*jsontext.SyntacticError](err)
 	if !ok || syntax.JSONPointer == root || !root.Contains(syntax.JSONPointer) {
 		return nil
 	}
 
-	path := slices.AppendSeq([]string{"attributes"}, syntax.JSONPointer[len(root):].Tokens())
+	path := slices.AppendSeq([]string{root.LastToken()}, syntax.JSONPointer[len(root):].Tokens())
 	switch {
 	case len(path) > attributes.MaxDepth+1:
 		return []FieldError{{strings.Join(path[:attributes.MaxDepth+1], "."), attributes.TooDeep}}

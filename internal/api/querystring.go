@@ -7,7 +7,7 @@ import (
 
 // DecodeQuery parses a query string. People type addresses such as ada+news@example.org without escaping them, so a +
 // is a plus, as in RFC 3986. loose names the search parameters with one, where it may also be a space, as in a form.
-// It certainly is a space in filter and order_by, and in a search parameter that also has an escaped plus.
+// It certainly is a space in filter, order_by and if, and in a search parameter that also has an escaped plus.
 func DecodeQuery(raw string) (values url.Values, loose []string, err error) {
 	if strings.Contains(raw, "+") {
 		pairs := strings.Split(raw, "&")
@@ -16,7 +16,8 @@ func DecodeQuery(raw string) (values url.Values, loose []string, err error) {
 			name, _ = url.PathUnescape(name) // ParseQuery reports an error
 			kind := ParameterOf(name).Kind
 			isText := kind == Words || kind == AttributeValue
-			plusIsSpace := kind == Expression || (isText && strings.Contains(strings.ToUpper(pair), "%2B"))
+			isExpression := kind == Expression || name == ConditionParameter
+			plusIsSpace := isExpression || (isText && strings.Contains(strings.ToUpper(pair), "%2B"))
 			if plusIsSpace {
 				continue
 			}

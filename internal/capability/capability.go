@@ -12,6 +12,7 @@ const (
 	Erasures       = 12 // a shard can have erasures
 	ConfirmedReads = 12 // no node takes a lease for proof, so no takeover waits for a promise
 	Successors     = 12 // another node can replace a witness
+	Edits          = 12 // a write can have a filter as its condition, and edits
 )
 
 // Capabilities of a connection, which has those of the version that it has negotiated. Kinds and fields are those of
@@ -20,6 +21,7 @@ const (
 	PagePositions = 12 // the position in the log that a Page reflects
 	AuthFrames    = 12 // Message.Auth
 	ErasureFrames = 12 // the operation Erase, and the kind Erasures
+	EditFrames    = 12 // Message.If, Message.Edits and shard.Entry.Edits
 
 	SuccessorFrames = 12 // Message.Named in an Ask, and Message.Base in a Position
 

@@ -75,7 +75,8 @@ func Advance(router *Router, j *Job) bool {
 		// First plan by the values that all selected users must have. That gives one lookup, a list, or else a scan.
 		now := host.Clock()
 		j.attemptEnd = attemptEnd(j, now)
-		uniques := appendUniqueFields(make([]uniqueField, 0, usualConstraints), currentConstraints(router, j, now))
+		uniques := make([]search.UniqueField, 0, usualConstraints)
+		uniques = search.AppendUniqueFields(uniques, currentConstraints(router, j, now))
 		need := findRequirements(j, uniques)
 		j.plan = planQuery(j, &need)
 

@@ -29,11 +29,11 @@ var ErrAbandoned = errors.New("abandoned")
 // ErrUnsupported is a class of ErrRejected: the write needs a protocol version that is not active (rule R66).
 var ErrUnsupported = errors.New("unsupported")
 
-// withoutErasures returns the rejection that stands in for the response of a node whose protocol version cannot carry
-// an erasure.
-func withoutErasures() *wire.Message {
+// releaseWithout returns the rejection that stands in for the response of a node whose protocol version cannot carry
+// a kind of write.
+func releaseWithout(feature string) *wire.Message {
 	return &wire.Message{Kind: wire.Error, Code: wire.Unsupported,
-		Text: "this node runs a release without erasures; upgrade the nodes"}
+		Text: "this node runs a release without " + feature + "; upgrade the nodes"}
 }
 
 // ErrNotAttempted is the cause of failure of a request whose deadline passed before the first attempt.

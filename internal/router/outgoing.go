@@ -45,7 +45,9 @@ func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *req
 		case m == nil:
 			out.surveys = append(out.surveys, waitingSurvey{reply: r.reply, to: r.to, revision: r.survey, firstID: firstID})
 		case version < capability.ErasureFrames && m.Op == shard.EraseUser:
-			r.reply <- reply{message: withoutErasures(), attempt: r.attempt, to: r.to}
+			r.reply <- reply{message: releaseWithout("erasures"), attempt: r.attempt, to: r.to}
+		case version < capability.EditFrames && len(m.If)+len(m.Edits) > 0: // its frame would be a different write
+			r.reply <- reply{message: releaseWithout("if, increment, add and remove"), attempt: r.attempt, to: r.to}
 		case version < capability.ErasureFrames && m.Kind == wire.Erasures: // so its cluster cannot have any
 			r.reply <- reply{message: &wire.Message{Kind: wire.Page}, attempt: r.attempt, to: r.to}
 		case predatesConnection(r, version):

@@ -32,7 +32,7 @@ type lookup struct {
 
 // planLookups returns a plan of lookups, if a job's query selects users by a few ids or unique values. Otherwise it
 // returns the job's plan. If the query also has other alternatives, the plan leaves those to a search.
-func planLookups(j *Job, uniques []uniqueField, views []shard.View) plan {
+func planLookups(j *Job, uniques []search.UniqueField, views []shard.View) plan {
 	terms := j.plan.rest.Terms
 	if j.caller.NoLookup || slices.Contains(j.unsuitable, FromUnique) {
 		uniques = nil
@@ -114,7 +114,7 @@ func testsGroup(t *search.Term) bool { return t.Field == "group" && t.Op == sear
 
 // identifyingFields returns, for each term that at most one user of a group satisfies, "id" or the constraint that
 // finds that user. For the other terms it returns "".
-func identifyingFields(terms []search.Term, uniques []uniqueField, group string) []string {
+func identifyingFields(terms []search.Term, uniques []search.UniqueField, group string) []string {
 	fields := make([]string, len(terms))
 	for i, t := range terms {
 		op := t.Op &^ search.Caseless
@@ -131,7 +131,7 @@ func identifyingFields(terms []search.Term, uniques []uniqueField, group string)
 		}
 		for _, u := range uniques {
 			lacksGroup := group == otherGroups && shard.HasOption(u.Field, shard.PerGroup)
-			if u.path == t.Field && u.State == shard.Verified && !lacksGroup {
+			if u.Path == t.Field && u.State == shard.Verified && !lacksGroup {
 				fields[i] = u.Field
 			}
 		}

@@ -3,36 +3,11 @@ package router
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/shard/unique"
 )
-
-// uniqueField is a field, as in a term, with the constraint that applies to it.
-type uniqueField struct {
-	path string
-	shard.Constraint
-}
-
-// appendUniqueFields appends the fields of some constraints, which are sorted by field and then by age.
-func appendUniqueFields(fields []uniqueField, constraints []shard.Constraint) []uniqueField {
-	previous := ""
-	for _, c := range constraints {
-		field := shard.FieldOf(c.Field)
-		if c.State == shard.Dropping || field == previous { // a field's earlier options still apply (rule R89)
-			continue
-		}
-		previous = field
-		if key, isAttribute := strings.CutPrefix(field, shard.AttributePrefix); isAttribute {
-			field = search.Path("", key)
-		}
-		fields = append(fields, uniqueField{path: field, Constraint: c})
-	}
-
-	return fields
-}
 
 // requirements are the values that all users of a query have, and by which a source other than a scan can find them.
 type requirements struct {
@@ -55,15 +30,12 @@ type uniqueValue struct {
 }
 
 // findRequirements returns the requirements of a job's query. Of several unique values, it prefers a verified one.
-func findRequirements(j *Job, uniques []uniqueField) requirements {
+func findRequirements(j *Job, uniques []search.UniqueField) requirements {
 	// A constraint changes what the terms on its field mean.
-	need := requirements{terms: j.terms}
+	need := requirements{terms: search.IgnoreCase(j.terms, uniques)}
 	for _, u := range uniques {
-		if slices.Contains(j.query.Empty, u.path) {
+		if slices.Contains(j.query.Empty, u.Path) {
 			return requirements{hasEmptyValue: true}
-		}
-		if shard.HasOption(u.Field, shard.IgnoreCase) {
-			need.terms = search.IgnoreCase(need.terms, u.path)
 		}
 	}
 
@@ -86,7 +58,7 @@ func findRequirements(j *Job, uniques []uniqueField) requirements {
 		return need
 	}
 	for _, u := range uniques {
-		i, value, _ := search.Required(need.terms, u.path)
+		i, value, _ := search.Required(need.terms, u.Path)
 		lacksGroup := shard.HasOption(u.Field, shard.PerGroup) && !hasGroup
 		if value == "" || lacksGroup {
 			continue

@@ -7,6 +7,7 @@ import (
 
 	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/shard/search"
 )
 
 // reasonFor returns the reason of a query that has ended in a scan, after its indexes have failed with failure.
@@ -21,7 +22,7 @@ func reasonFor(t *testing.T, query, indexed string, failure error, constraints .
 
 	j := NewJob(&q, Caller{})
 	j.plan = plan{source: FromScan, rest: q.Search}
-	j.plan.rest.Terms = findRequirements(&j, appendUniqueFields(nil, constraints)).terms
+	j.plan.rest.Terms = findRequirements(&j, search.AppendUniqueFields(nil, constraints)).terms
 	j.indexFailure = failure
 	ExplainScan(&Router{Views: NewViews(set)}, &j)
 

@@ -131,7 +131,7 @@ type alarm struct {
 // attempts have the same request id, so a write is applied at most once, and a late response to an earlier attempt can
 // still finish the operation.
 //
-// A write that gives a user a unique value also reserves it, and may end in shard.Taken or shard.NotString. ReplyOf
+// A write that gives a user a unique value also reserves it, and may end in shard.Taken or shard.WrongType. ReplyOf
 // then names the field.
 func Do(router *Router, w *Wave, began int64) []Operation {
 	defer w.timer.Stop()

@@ -13,6 +13,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/shard/edit"
 	"tandem/shard/replica"
 	"tandem/shard/views"
 	"tandem/wire"
@@ -77,7 +78,12 @@ func serveFrames(c client, hello *wire.Message) {
 		if rejection == nil && (m.Kind == wire.Get || m.Kind == wire.Write) {
 			clock := r.receivedAt + *wiring.Ahead.Load() - conn.ClockBase
 			firstErr := cmp.Or(checkUserID(m), checkWrite(conn, m), checkAttributes(m), checkUnique(m),
-				checkShard(wiring.Layout, conn, m), checkDirect(conn, m, clock))
+				checkShard(wiring.Layout, conn, m), checkDirect(conn, m, clock), checkEdits(m))
+			if firstErr == nil { // unlike the checks above, this one relies on the others
+				if fault := edit.Check(m.Edits, m.Record.Attributes); fault != nil {
+					firstErr = fault
+				}
+			}
 			rejection = badRequest(m, firstErr)
 		}
 

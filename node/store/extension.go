@@ -18,6 +18,9 @@ const (
 
 	// entryFields is the number of elements of a stored entry, without the extension.
 	entryFields = 9
+
+	// editedFields is that of an entry with Edits, which follows the extension. An edit always leaves attributes.
+	editedFields = entryFields + timeFields + 2
 )
 
 // extensionFields returns the number of elements in a user's extension.
@@ -80,9 +83,18 @@ func setUser(e *shard.Entry, user *shard.Record) {
 // integers, which EncodeMulti takes from enc.
 func encodeEntry(enc *msgpack.Encoder, e *shard.Entry) error {
 	user := shard.RecordOf(e)
+	n := entryFields + extensionFields(&user)
+	if e.Edits != 0 {
+		n++
+	}
 
-	return errors.Join(enc.EncodeArrayLen(entryFields+extensionFields(&user)), enc.EncodeMulti(&e.Request, &e.Result,
-		&e.ID, &e.Name, &e.Email, &e.Group, &e.Epoch, &e.LSN, &e.Wall), encodeExtension(enc, &user))
+	err := errors.Join(enc.EncodeArrayLen(n), enc.EncodeMulti(&e.Request, &e.Result, &e.ID, &e.Name, &e.Email, &e.Group,
+		&e.Epoch, &e.LSN, &e.Wall), encodeExtension(enc, &user))
+	if err != nil || e.Edits == 0 {
+		return err
+	}
+
+	return enc.EncodeUint32(e.Edits)
 }
 
 // decodeEntry is the inverse of encodeEntry.
@@ -92,10 +104,18 @@ func decodeEntry(dec *msgpack.Decoder) (e shard.Entry, err error) {
 		return e, err
 	}
 
+	hasEdits := n == editedFields
+	if hasEdits {
+		n--
+	}
+
 	var user shard.Record
 	err = errors.Join(dec.DecodeMulti(&e.Request, &e.Result, &e.ID, &user.Name, &user.Email, &user.Group, &e.Epoch,
 		&e.LSN, &e.Wall), decodeExtension(dec, n-entryFields, &user))
 	setUser(&e, &user)
+	if hasEdits && err == nil {
+		e.Edits, err = dec.DecodeUint32()
+	}
 
 	return e, err
 }

@@ -3,7 +3,6 @@ package store
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"tandem/shard"
 )
@@ -12,7 +11,8 @@ import (
 // the users lack, so that ReadBatch can restore the entries. Its numbers are big-endian:
 //
 //	once:               version (1 byte), shard (4), epoch (8), first LSN (8), timestamp (8), entry count (4)
-//	for each entry:     request id (16), result (1), wall time in Unix ms (8); from version 4, its Before (13)
+//	for each entry:     request id (16), result (1), wall time in Unix ms (8); from version 4, its Before (13);
+//	                    from version 6, its Edits (4)
 //	then for each one:  from version 5, its Replaced, with a varint length
 //
 // A part has the lowest version that can hold its entries, which is also the shortest.
@@ -20,6 +20,7 @@ const (
 	partHeaderVersion     = 3
 	indexedHeaderVersion  = 4 // an entry has a shard.Before: the user's email hash and group before the write
 	replacedHeaderVersion = 5 // an entry has a Replaced: the previous values of other indexed fields
+	editedHeaderVersion   = 6 // an entry has the digest of its edits
 )
 
 // Offsets within a header, and the size of its fixed start.
@@ -46,6 +47,9 @@ const (
 	beforeSize    = 13
 )
 
+// editsSize is the size of an entry's Edits, which follows its Before.
+const editsSize = 4
+
 // noShard is what checkPartHeader returns for the head of a batch.
 const noShard = -1
 
@@ -54,13 +58,19 @@ const noShard = -1
 // one epoch and the first LSN.
 func encodePartHeader(s int, entries []shard.Entry, now int64) []byte {
 	version := byte(partHeaderVersion)
-	if slices.ContainsFunc(entries, func(e shard.Entry) bool { return e.Before.Known }) {
-		version = indexedHeaderVersion
+	for i := range entries {
+		switch e := &entries[i]; {
+		case e.Edits != 0:
+			version = editedHeaderVersion
+		case e.Replaced != "":
+			version = max(version, replacedHeaderVersion)
+		case e.Before.Known:
+			version = max(version, indexedHeaderVersion)
+		}
 	}
 
 	var replaced []byte
-	if slices.ContainsFunc(entries, func(e shard.Entry) bool { return e.Replaced != "" }) {
-		version = replacedHeaderVersion
+	if version >= replacedHeaderVersion {
 		for i := range entries {
 			replaced = appendBytes(replaced, []byte(entries[i].Replaced))
 		}
@@ -87,6 +97,9 @@ func encodePartHeader(s int, entries []shard.Entry, now int64) []byte {
 		if version >= indexedHeaderVersion {
 			b = appendBefore(b, &entries[i].Before)
 		}
+		if version >= editedHeaderVersion {
+			b = binary.BigEndian.AppendUint32(b, entries[i].Edits)
+		}
 	}
 
 	return append(b, replaced...)
@@ -94,7 +107,10 @@ func encodePartHeader(s int, entries []shard.Entry, now int64) []byte {
 
 // headerEntrySize returns the bytes that each entry takes in a part header of the given version.
 func headerEntrySize(version byte) int {
-	if version >= indexedHeaderVersion {
+	switch {
+	case version >= editedHeaderVersion:
+		return partEntrySize + beforeSize + editsSize
+	case version >= indexedHeaderVersion:
 		return partEntrySize + beforeSize
 	}
 
@@ -127,9 +143,9 @@ func checkPartHeader(header []byte) (int, error) {
 	switch {
 	case len(header) > 0 && header[0] == batchHeadMagic:
 		return noShard, nil
-	case len(header) > 0 && (header[0] < partHeaderVersion || header[0] > replacedHeaderVersion):
+	case len(header) > 0 && (header[0] < partHeaderVersion || header[0] > editedHeaderVersion):
 		return 0, fmt.Errorf("%w: a shard's header in the batch has version %d, expected version %d to %d",
-			ErrBatch, header[0], partHeaderVersion, replacedHeaderVersion)
+			ErrBatch, header[0], partHeaderVersion, editedHeaderVersion)
 	case len(header) < partHeaderSize:
 		return 0, fmt.Errorf("%w: a shard's header in the batch is truncated to %d bytes", ErrBatch, len(header))
 	}
@@ -138,7 +154,7 @@ func checkPartHeader(header []byte) (int, error) {
 	count := int(binary.BigEndian.Uint32(header[headerCountAt:]))
 	size := partHeaderSize + headerEntrySize(version)*count
 
-	hasReplaced := version == replacedHeaderVersion
+	hasReplaced := version >= replacedHeaderVersion
 	for i := 0; hasReplaced && i < count && size <= len(header); i++ {
 		length, n := binary.Uvarint(header[size:])
 		if n <= 0 || length > uint64(len(header)) {
@@ -180,6 +196,9 @@ func decodePartHeader(header []byte, sequence uint64) Logged {
 		}
 		if version >= indexedHeaderVersion {
 			part.Entries[i].Before = readBefore(b[partEntrySize:])
+		}
+		if version >= editedHeaderVersion {
+			part.Entries[i].Edits = binary.BigEndian.Uint32(b[partEntrySize+beforeSize:])
 		}
 		if length, n := binary.Uvarint(replaced); n > 0 {
 			replaced = replaced[n:]

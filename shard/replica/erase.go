@@ -1,14 +1,6 @@
 package replica
 
-import (
-	"fmt"
-
-	"tandem/internal/capability"
-	"tandem/shard"
-)
-
-var erasuresInactive = fmt.Sprintf("an erasure needs protocol version %d, which this cluster activates ten minutes "+
-	"after its last node was upgraded", capability.Erasures)
+import "tandem/shard"
 
 // decideErasure returns the entry of an erasure, or its rejection while the user exists (rule R115).
 func decideErasure(r *State, e *Event, current *shard.Record) shard.Entry {

@@ -48,6 +48,7 @@ func entriesAfter(chunks []Chunk, from, to uint64, maxBytes int) (entries []shar
 
 	size := 0
 	for _, c := range chunks[first:] {
+		text := textOf(&c)
 		for i := range c.Writes {
 			lsn := c.Writes[i].LSN
 			if lsn <= from {
@@ -57,7 +58,7 @@ func entriesAfter(chunks []Chunk, from, to uint64, maxBytes int) (entries []shar
 				return entries
 			}
 
-			entries = append(entries, entryOf(&c.Writes[i], c.Text))
+			entries = append(entries, entryOf(&c.Writes[i], text))
 			size += shard.ChangeSize(&entries[len(entries)-1])
 			if size >= maxBytes {
 				return entries

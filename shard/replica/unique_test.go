@@ -61,7 +61,7 @@ func TestNewValueNeedsAValidToken(t *testing.T) {
 		"another attribute":        {[]Event{constrained(asked(1, patch(`{"a":{"username":1}}`), storedAda))}, shard.Updated},
 		"an empty attribute":       {[]Event{constrained(asked(1, patch(`{"username":""}`), storedAda))}, shard.Updated},
 		"a unique attribute":       {[]Event{constrained(asked(1, patch(`{"username":"x"}`), storedAda))}, shard.Unreserved},
-		"not a string":             {[]Event{constrained(asked(1, patch(`{"username":["x"]}`), storedAda))}, shard.NotString},
+		"not a string":             {[]Event{constrained(asked(1, patch(`{"username":["x"]}`), storedAda))}, shard.WrongType},
 	} {
 		if _, replies := commit(c.events...); replies[len(replies)-1].Result != c.want {
 			t.Errorf("%s: got %+v, want the result %d", name, replies[len(replies)-1], c.want)

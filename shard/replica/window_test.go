@@ -82,7 +82,8 @@ func checkWindow(t *testing.T, round int, w *Window, want []shard.Entry, added [
 	}
 
 	for _, entry := range want {
-		if got := entryOf(findRequest(w, entry.Request)); got != entry {
+		done, chunk := findRequest(w, entry.Request)
+		if got := entryOf(done, textOf(chunk)); got != entry {
 			t.Fatalf("round %d: found %+v by its request id, want %+v", round, got, entry)
 		}
 	}

@@ -46,7 +46,7 @@ type IndexValue struct {
 
 // DottedPath is like Path, for keys that need no escapes and have dots between them, as in the name of an index.
 func DottedPath(keys string) string {
-	return `"` + strings.ReplaceAll(keys, ".", `"`+pathSeparator+`"`) + `"`
+	return `"` + strings.ReplaceAll(keys, ".", `"`+PathSeparator+`"`) + `"`
 }
 
 // IndexValues returns, distinct and in order, all that the index with a name lists a user under. It is the only source

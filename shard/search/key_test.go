@@ -95,7 +95,7 @@ func TestPathsAgreeWithADecoder(t *testing.T) {
 func TestMalformedTermsAreInvalid(t *testing.T) {
 	for _, term := range []Term{{Op: Equal, Value: "1"}, {Field: "id", Value: "1"}, {Field: "id", Op: Less}, {Op: Contains},
 		{Field: "id", Op: 99, Value: "1"}, {Field: "id", Op: Present, Else: 2}, {Field: `"`, Op: Present},
-		{Field: `"a\"`, Op: Present}, {Field: `"a"` + pathSeparator, Op: Present}} {
+		{Field: `"a\"`, Op: Present}, {Field: `"a"` + PathSeparator, Op: Present}} {
 		if IsValid(&Query{Terms: []Term{term}}) {
 			t.Errorf("%+v is valid", term)
 		}

@@ -70,7 +70,7 @@ func NewMatcher(q *Query) *Matcher {
 			s.key = AppendFolded(nil, string(s.key[1:]))
 		case t.Field[0] == '"': // an attribute
 			s.members = t.Op != rankUser
-			for name := range strings.SplitSeq(t.Field, pathSeparator) {
+			for name := range strings.SplitSeq(t.Field, PathSeparator) {
 				s.path = append(s.path, name+":")
 			}
 		case t.Field == "id":

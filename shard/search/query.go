@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"tandem/shard"
 )
 
 // Query selects users. It converts to search.Query.
@@ -26,29 +28,23 @@ type Query struct {
 // order.
 func IsRanked(q *Query) bool { return q.Index != "" && q.Index == q.Order }
 
-// Term is one test of a user. A list of terms is a branching program: Then or Else says how many terms to advance, and
-// 0 rejects the user. Reaching the end selects it. So appending two lists requires both, and no nesting is left.
-type Term = struct {
-	Field      string // one of Fields, or an attribute's Path; "" for Contains
-	Op         Op
-	Value      string // a JSON string, number or boolean in normal form; a time is a number of ms since 1970
-	Then, Else uint64
-}
+// Term is one test of a user.
+type Term = shard.Term
 
 // Fields are the fields other than attributes.
 var Fields = []string{"id", "name", "email", "group", "created", "updated"}
 
-// pathSeparator cannot occur in a JSON string.
-const pathSeparator = "\n"
+// PathSeparator stands between the keys of a Path. It cannot occur in a JSON string.
+const PathSeparator = "\n"
 
 // Path returns the field for the attribute under some keys, below the attribute parent unless that is "".
 func Path(parent string, keys ...string) string {
 	path := []byte(parent)
 	for _, key := range keys {
-		path, _ = jsontext.AppendQuote(append(path, pathSeparator...), key) // callers reject invalid UTF-8
+		path, _ = jsontext.AppendQuote(append(path, PathSeparator...), key) // callers reject invalid UTF-8
 	}
 
-	return strings.TrimPrefix(string(path), pathSeparator)
+	return strings.TrimPrefix(string(path), PathSeparator)
 }
 
 // TopKey returns the top-level key of a field, if it is an attribute.
@@ -56,7 +52,7 @@ func TopKey(field string) (key string, isAttribute bool) {
 	if !strings.HasPrefix(field, `"`) {
 		return "", false
 	}
-	first, _, _ := strings.Cut(field, pathSeparator)
+	first, _, _ := strings.Cut(field, PathSeparator)
 	text, err := jsontext.AppendUnquote(nil, first)
 
 	return string(text), err == nil
@@ -95,12 +91,42 @@ func Required(terms []Term, field string) (index int, value string, found bool) 
 	return 0, "", false
 }
 
-// IgnoreCase returns terms in which each test of a field is Caseless, if its operator can be.
-func IgnoreCase(terms []Term, field string) []Term {
-	terms = slices.Clone(terms)
-	for i, t := range terms {
-		if t.Field == field && OperatorOf(t.Op).folds {
-			terms[i].Op |= Caseless
+// UniqueField is a field, as in a term, with the constraint that applies to it.
+type UniqueField struct {
+	Path string
+	shard.Constraint
+}
+
+// AppendUniqueFields appends the fields of some constraints, which are sorted by field and then by age.
+func AppendUniqueFields(fields []UniqueField, constraints []shard.Constraint) []UniqueField {
+	previous := ""
+	for _, c := range constraints {
+		field := shard.FieldOf(c.Field)
+		if c.State == shard.Dropping || field == previous { // a field's earlier options still apply (rule R89)
+			continue
+		}
+		previous = field
+		if key, isAttribute := strings.CutPrefix(field, shard.AttributePrefix); isAttribute {
+			field = Path("", key)
+		}
+		fields = append(fields, UniqueField{Path: field, Constraint: c})
+	}
+
+	return fields
+}
+
+// IgnoreCase returns terms in which a test is Caseless if its field's constraint is, and its operator can be.
+func IgnoreCase(terms []Term, uniques []UniqueField) []Term {
+	for _, u := range uniques {
+		if !shard.HasOption(u.Field, shard.IgnoreCase) {
+			continue
+		}
+
+		terms = slices.Clone(terms)
+		for i, t := range terms {
+			if t.Field == u.Path && OperatorOf(t.Op).folds {
+				terms[i].Op |= Caseless
+			}
 		}
 	}
 
@@ -110,9 +136,12 @@ func IgnoreCase(terms []Term, field string) []Term {
 // validPath matches the results of Path. A name without its closing quote would lead a scan into a string.
 var validPath = regexp.MustCompile(`^(?:"(?:\\.|[^"\\\n])*"\n)*"(?:\\.|[^"\\\n])*"$`)
 
+// IsPath reports whether a text from the network is a result of Path.
+func IsPath(text string) bool { return validPath.MatchString(text) }
+
 // IsValid reports whether a query from the network is well-formed.
 func IsValid(q *Query) bool {
-	isField := func(f string) bool { return slices.Contains(Fields, f) || validPath.MatchString(f) }
+	isField := func(f string) bool { return slices.Contains(Fields, f) || IsPath(f) }
 	for i, t := range q.Terms {
 		op := t.Op &^ Caseless
 		isKnown := OperatorOf(op).Op != 0

@@ -125,7 +125,7 @@ func Includes(values []Value, reservation string) bool {
 	return false
 }
 
-// Expected returns the Detail of the reply NotString for a field.
+// Expected returns the Detail of the reply WrongType for a field.
 func Expected(constraints []shard.Constraint, field string) string {
 	for _, c := range constraints {
 		if shard.FieldOf(c.Field) == field && !shard.HasOption(c.Field, shard.Each) {

@@ -9,7 +9,7 @@ import (
 func ChangeOf(m *wire.Message) shard.Change {
 	return shard.Change{Request: m.Request, Op: m.Op, Fields: m.Fields, ID: m.Record.ID, Name: m.Record.Name,
 		Email: m.Record.Email, Group: m.Record.Group, Attributes: m.Record.Attributes, Created: m.Record.Created,
-		Revision: m.Revision, Match: m.Match, Unless: m.Unless, Tokens: m.Tokens}
+		Revision: m.Revision, Match: m.Match, Unless: m.Unless, If: m.If, Edits: m.Edits, Tokens: m.Tokens}
 }
 
 // RequestFrame is the inverse of ChangeOf. A change without an operation is a get.
@@ -17,7 +17,7 @@ func RequestFrame(s int, c *shard.Change) *wire.Message {
 	m := &wire.Message{Kind: wire.Write, Shard: uint64(s), Request: c.Request, Op: c.Op, Fields: c.Fields,
 		Record: shard.Record{ID: c.ID, Name: c.Name, Email: c.Email, Group: c.Group, Attributes: c.Attributes,
 			Created: c.Created},
-		Revision: c.Revision, Match: c.Match, Unless: c.Unless, Tokens: c.Tokens}
+		Revision: c.Revision, Match: c.Match, Unless: c.Unless, If: c.If, Edits: c.Edits, Tokens: c.Tokens}
 	if c.Op == 0 {
 		m.Kind = wire.Get
 	}

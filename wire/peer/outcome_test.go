@@ -27,7 +27,7 @@ func TestOutcomesRoundTrip(t *testing.T) {
 		},
 		{
 			name:   "no string",
-			reply:  shard.Reply{Result: shard.NotString, Field: "attributes.login"},
+			reply:  shard.Reply{Result: shard.WrongType, Field: "attributes.login"},
 			onWire: shard.Record{Name: "attributes.login"},
 		},
 		{

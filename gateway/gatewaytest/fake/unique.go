@@ -80,7 +80,7 @@ func (s *Store) checkTokens(m *wire.Message, before, after shard.Record) *wire.M
 		}
 
 		if v.Reservation == "" {
-			reply.Result = shard.NotString
+			reply.Result = shard.WrongType
 		}
 		if m.Revision != s.constraints.Revision || !slices.ContainsFunc(m.Tokens, isValid) {
 			rejection := &wire.Message{Kind: wire.Outcome}

@@ -1,0 +1,204 @@
+// Package edit computes attributes from the stored ones: it increments numbers, and adds and removes the elements of
+// arrays (rule R122). Whoever receives a write runs [Check] on its edits, and its leader runs [Apply].
+package edit
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json/jsontext"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/cockroachdb/apd/v3"
+
+	"tandem/shard"
+	"tandem/shard/attributes"
+	"tandem/shard/search"
+)
+
+// maxDigits limits the operands and the result of an increment, as written without an exponent. Sums are never rounded.
+const maxDigits = 38
+
+var tooManyDigits = fmt.Sprintf("expected at most %d digits, before and after the point together", maxDigits)
+
+// Apply returns attributes in normal form after edits that have passed Check. A missing or null value counts as 0 or as
+// the empty array. After a fault, which never quotes a value, it returns the attributes as they were.
+func Apply(stored string, edits []shard.Edit) (string, *attributes.Fault) {
+	result := stored
+	for _, e := range edits {
+		at := locate(result, e.Path)
+		isMissing := at.value == "" || at.value == "null"
+
+		var value, reason string
+		switch {
+		case !isMissing && at.rest != "":
+			reason = "expected objects along the path, but the user has " + typeOf(at.value)
+		case !isMissing && typeOf(at.value) != typeOf(e.Value):
+			reason = "expected " + typeOf(e.Value) + ", but the user has " + typeOf(at.value)
+		case e.Op == shard.Increment && isMissing:
+			value, reason = sum("0", e.Value)
+		case e.Op == shard.Increment:
+			value, reason = sum(at.value, e.Value)
+		case isMissing:
+			value = combine(e.Op, nil, elementsOf(e.Value))
+		default:
+			value = combine(e.Op, elementsOf(at.value), elementsOf(e.Value))
+		}
+		if reason != "" {
+			return stored, faultOf(e, reason)
+		}
+
+		result = at.before + nest(at.rest, value) + at.after
+	}
+
+	return result, nil
+}
+
+// place is where a path leads in attributes or a patch: to its end, to a missing key, or to a value that is no object.
+type place struct {
+	before, after string // the text around the value; before ends with the value's key, even if that is missing
+	value         string // "" if the key is missing
+	rest          string // the part of the path that would lie within the value
+}
+
+// locate follows a path as far as objects have its keys.
+func locate(text, path string) place {
+	at := place{value: cmp.Or(text, "{}"), rest: path}
+	for at.rest != "" && strings.HasPrefix(at.value, "{") {
+		var wanted string
+		wanted, at.rest, _ = strings.Cut(at.rest, search.PathSeparator)
+
+		// Unless a member has the key, the place is after the last one.
+		object := at.value
+		before := object[:len(object)-1] + "," + wanted + ":"
+		if !attributes.HasMember(object) {
+			before = "{" + wanted + ":"
+		}
+		value, after := "", "}"
+
+		for members := object; value == "" && attributes.HasMember(members); {
+			name, afterName := attributes.Next(members)
+			var candidate string
+			candidate, members = attributes.Next(afterName)
+			if name == wanted {
+				before = strings.TrimSuffix(object, afterName) + ":"
+				value, after = candidate, members
+			}
+		}
+		at = place{before: at.before + before, value: value, after: after + at.after, rest: at.rest}
+	}
+
+	return at
+}
+
+// nest returns a value within the objects that a path names, which may be none.
+func nest(path, value string) string {
+	if path == "" {
+		return value
+	}
+	closing := strings.Repeat("}", 1+strings.Count(path, search.PathSeparator))
+
+	return "{" + strings.ReplaceAll(path, search.PathSeparator, ":{") + ":" + value + closing
+}
+
+// typeOf names the type of a JSON value.
+func typeOf(value string) string {
+	switch value[0] {
+	case '"':
+		return "a string"
+	case '[':
+		return "an array"
+	case '{':
+		return "an object"
+	case 't', 'f':
+		return "a boolean"
+	case 'n':
+		return "null"
+	}
+
+	return "a number"
+}
+
+// sum adds two JSON numbers, or says why it cannot. The result has as many decimals as the operand with the most.
+func sum(a, b string) (result, reason string) {
+	exact := apd.BaseContext // it does not round
+	var total apd.Decimal    // its exponent of 0 keeps a result such as 1e3-1e3 from being written as 0000
+	for _, text := range [...]string{a, b} {
+		operand, _, err := apd.NewFromString(text)
+		if err != nil || digitsOf(operand) > maxDigits {
+			return "", tooManyDigits
+		}
+		if _, err := exact.Add(&total, &total, operand); err != nil {
+			return "", tooManyDigits
+		}
+	}
+	if digitsOf(&total) > maxDigits {
+		return "", tooManyDigits
+	}
+
+	return total.Text('f'), ""
+}
+
+func digitsOf(d *apd.Decimal) int64 {
+	exponent := int64(d.Exponent)
+
+	return max(d.NumDigits()+max(exponent, 0), -exponent)
+}
+
+// element is an element of an array. Two have the same key if they are the same JSON value, however their members are
+// ordered, and their numbers of up to maxDigits spelt.
+type element struct{ text, key string }
+
+// elementsOf splits an array in normal form. RFC 8785's canonical form would not do as a key: it rounds large numbers.
+func elementsOf(array string) (elements []element) {
+	sorted, _ := jsontext.AppendFormat(nil, array, jsontext.ReorderRawObjects(true)) // the normal form is valid
+	tokens := jsontext.NewDecoder(bytes.NewBuffer(sorted))
+	tokens.ReadToken()
+
+	var key []byte
+	for token, err := tokens.ReadToken(); err == nil && tokens.StackDepth() > 0; token, err = tokens.ReadToken() {
+		text := token.String()
+		if token.Kind() == '0' {
+			if n, _, err := apd.NewFromString(text); err == nil && n.NumDigits() <= maxDigits {
+				n.Reduce(n)
+				text = n.String()
+			}
+		}
+		key = strconv.AppendQuote(append(key, byte(token.Kind())), text)
+
+		if endsElement := tokens.StackDepth() == 1; endsElement {
+			e := element{key: string(key)}
+			e.text, array = attributes.Next(array)
+			elements = append(elements, e)
+			key = key[:0]
+		}
+	}
+
+	return elements
+}
+
+// combine returns the array that results from adding the given elements to the stored ones, or from removing them.
+func combine(op shard.EditOp, stored, given []element) string {
+	isGiven := make(map[string]bool, len(given))
+	for _, e := range given {
+		isGiven[e.key] = true
+	}
+
+	var texts []string
+	isPresent := map[string]bool{}
+	for _, e := range stored {
+		if op == shard.Add || !isGiven[e.key] {
+			texts = append(texts, e.text)
+			isPresent[e.key] = true
+		}
+	}
+	for _, e := range given {
+		if op == shard.Add && !isPresent[e.key] {
+			texts = append(texts, e.text)
+			isPresent[e.key] = true
+		}
+	}
+
+	return "[" + strings.Join(texts, ",") + "]"
+}
