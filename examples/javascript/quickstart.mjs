@@ -7,6 +7,8 @@ const id = randomUUID();
 
 const ada = await tandem.create({id, name: 'Ada', email: `${id}@example.org`, group: 7});
 await tandem.update(ada, user => ({name: user.name + ' King'}));
+await tandem.patch(id, {increment: {'attributes.credits': 10}, add: {'attributes.roles': ['trial']}});
+await tandem.patch(id, {remove: {'attributes.roles': ['trial']}}, 'attributes.credits>=5');
 console.log(await tandem.get(id));
 
 const guests = [0, 1, 2].map(n => ({id: `${id}.${n}`, name: 'Guest', email: '', group: 7}));

@@ -18,6 +18,7 @@ const USERS = '/api/user';
 const STAMP_REUSE_MS = 2000; // a stamp lasts 8 s, which leaves 6 for retries
 const ATTEMPT_TIMEOUT_MS = 10000; // the gateway responds within 9 s
 const SCAN_TIMEOUT_MS = 32000; // but a list or a count may scan for 30 s
+const MAY_YET_HOLD = 'the condition does not hold, but may do so when a delayed attempt at the write arrives';
 
 /** Branch on `code`. After "uncertain", the write may have been executed, so read the user to find out. */
 export class TandemError extends Error {
@@ -90,8 +91,7 @@ export class Tandem {
    * @returns {AsyncGenerator<Json>}
    */
   async* find(filter = null, parameters = {}) {
-    const all = {after: '', include: this._include, ...(filter !== null && {filter}), ...parameters};
-    let query = `?${new URLSearchParams(all)}`.replaceAll('+', '%20'); // some parameters read a + as a plus
+    let query = queryOf({after: '', include: this._include, filter, ...parameters});
     while (query) {
       const page = await this.request('GET', USERS + query);
       for (const user of JSON.parse(page.body)) yield {attributes: {}, ...user};
@@ -102,6 +102,22 @@ export class Tandem {
   /** @param {Json} user */
   async create(user) {
     return userOf(await this.request('POST', `${USERS}?include=${this._include}`, user));
+  }
+
+  /**
+   * Applies a patch, which may have "increment", "add" and "remove". Returns the user, or null if there is none.
+   *
+   * The condition is a filter, so build it with quote. Unless it holds, the error is "precondition_failed".
+   * @param {string} id @param {Json} patch @param {string | null} condition
+   */
+  async patch(id, patch, condition = null) {
+    try {
+      const path = userPath(id) + queryOf({include: this._include, if: condition});
+      return userOf(await this.request('PATCH', path, patch));
+    } catch (error) {
+      if (hasCode(error, 'user_not_found')) return null;
+      throw error;
+    }
   }
 
   /**
@@ -130,12 +146,12 @@ export class Tandem {
   }
 
   /**
-   * Returns whether there was such a user. The id may be untrusted.
-   * @param {string} id
+   * Returns whether there was such a user. The id may be untrusted. The condition is as for patch.
+   * @param {string} id @param {string | null} condition
    */
-  async delete(id) {
+  async delete(id, condition = null) {
     try {
-      await this.request('DELETE', userPath(id));
+      await this.request('DELETE', userPath(id) + queryOf({if: condition}));
       return true;
     } catch (error) {
       if (hasCode(error, 'user_not_found')) return false;
@@ -164,10 +180,12 @@ export class Tandem {
         ids.forEach((id, i) => results.set(id, JSON.parse(lines[i])));
       } catch (error) {
         if (results.size === 0 || !(error instanceof TandemError)) throw error;
-        for (const id of ids) results.set(id, {status: 503, id, problem: {code: 'uncertain', detail: error.message}});
+        for (const id of ids) results.set(id, uncertain(id, error.message));
         break;
       }
+      const refused = pending.filter(write => results.get(write.user.id).status === 412 && write.if);
       pending = pending.filter(write => results.get(write.user.id).status === 503);
+      if (call.mayHaveRun) refused.forEach(({user}) => results.set(user.id, uncertain(user.id, MAY_YET_HOLD)));
       if (pending.length > 0) {
         call.mayHaveRun = true; // so the stamp stays
         await sleep(1000);
@@ -210,6 +228,9 @@ export class Tandem {
       const reply = await this._send(this._urls[call.gateway], path, options);
       if (reply.status < 300) return reply;
       const error = errorOf(reply);
+      if (call.mayHaveRun && error.status === 412 && !headers['If-Match']) { // an ETag never returns
+        throw new TandemError(503, 'uncertain', MAY_YET_HOLD);
+      }
       if (![428, 429, 502, 503, 504].includes(error.status)) throw error;
 
       const wasRefused = [428, 429].includes(error.status) || ['unavailable', 'overloaded'].includes(error.code);
@@ -266,6 +287,18 @@ export class Tandem {
 function userPath(id) {
   if (!isId(id)) throw new TandemError(404, 'user_not_found', 'no user can have this id');
   return `${USERS}/${id}`;
+}
+
+/** @param {Record<string, string | null>} parameters */
+function queryOf(parameters) {
+  const query = new URLSearchParams();
+  for (const [name, value] of Object.entries(parameters)) if (value !== null) query.set(name, value);
+  return `${query}` && `?${query}`.replaceAll('+', '%20'); // some parameters read a + as a plus
+}
+
+/** @param {string} id @param {string} detail */
+function uncertain(id, detail) {
+  return {status: 503, id, problem: {code: 'uncertain', detail}};
 }
 
 /** @param {Reply} reply @returns {Json} */

@@ -8,6 +8,8 @@ id = str(uuid.uuid4())
 
 ada = tandem.create({"id": id, "name": "Ada", "email": f"{id}@example.org", "group": 7})
 tandem.update(ada, lambda user: {"name": user["name"] + " King"})
+tandem.patch(id, {"increment": {"attributes.credits": 10}, "add": {"attributes.roles": ["trial"]}})
+tandem.patch(id, {"remove": {"attributes.roles": ["trial"]}}, "attributes.credits>=5")
 print(tandem.get(id))
 
 guests = [{"id": f"{id}.{n}", "name": "Guest", "email": "", "group": 7} for n in range(3)]

@@ -23,6 +23,7 @@ USERS = "/api/user"
 STAMP_REUSE = 2  # seconds; a stamp lasts 8, which leaves 6 for retries
 SOCKET_TIMEOUT = 10  # seconds; the gateway responds within 9
 SCAN_TIMEOUT = 32  # but a list or a count may scan for 30
+MAY_YET_HOLD = "the condition does not hold, but may do so when a delayed attempt at the write arrives"
 
 
 class TandemError(Exception):
@@ -100,8 +101,7 @@ class Tandem:
 
     def find(self, filter: str | None = None, **parameters: str) -> Iterator[Json]:
         """Yields all users that match, page by page. Build the filter with quote."""
-        query = {"after": "", "include": self._include} | ({} if filter is None else {"filter": filter}) | parameters
-        path = f"{USERS}?{urlencode(query).replace('+', '%20')}"  # some parameters read a + as a plus
+        path = USERS + _query({"after": "", "include": self._include, "filter": filter, **parameters})
         while path:
             page = self.request("GET", path)
             yield from map(_user, page.json())
@@ -110,6 +110,18 @@ class Tandem:
 
     def create(self, user: Json) -> Json:
         return _user(self.request("POST", f"{USERS}?include={self._include}", user).json())
+
+    def patch(self, id: str, patch: Json, condition: str | None = None) -> Json | None:
+        """Applies a patch, which may have "increment", "add" and "remove". Returns the user, if there is one.
+
+        The condition is a filter, so build it with quote. Unless it holds, the error is "precondition_failed".
+        """
+        try:
+            return _user(self.request("PATCH", self._path(id, condition), patch).json())
+        except TandemError as error:
+            if error.code == "user_not_found":
+                return None
+            raise
 
     def update(self, user: Json, decide: Callable[[Json], Json | None]) -> Json | None:
         """Applies the patch that decide(user) returns, if any, to a user that this client has read.
@@ -132,10 +144,10 @@ class Tandem:
             user = current
         return user
 
-    def delete(self, id: str) -> bool:
-        """Returns whether there was such a user. The id may be untrusted."""
+    def delete(self, id: str, condition: str | None = None) -> bool:
+        """Returns whether there was such a user. The id may be untrusted. The condition is as for patch."""
         try:
-            self.request("DELETE", _user_path(id))
+            self.request("DELETE", _user_path(id) + _query({"if": condition}))
             return True
         except TandemError as error:
             if error.code == "user_not_found":
@@ -156,11 +168,14 @@ class Tandem:
             except TandemError as error:
                 if not results:
                     raise
-                problem = {"code": "uncertain", "detail": error.detail}
-                results |= {id: {"status": 503, "id": id, "problem": problem} for id in ids}
+                results |= _uncertain(ids, error.detail)
                 break
             results |= zip(ids, map(json.loads, response.body.splitlines()), strict=True)
-            if pending := [write for id, write in zip(ids, pending) if results[id]["status"] == 503]:
+            refused = [id for id, write in zip(ids, pending) if results[id]["status"] == 412 and "if" in write]
+            pending = [write for id, write in zip(ids, pending) if results[id]["status"] == 503]
+            if call.may_have_run:
+                results |= _uncertain(refused, MAY_YET_HOLD)
+            if pending:
                 call.may_have_run = True  # so the stamp stays
                 time.sleep(1)
         return [results[write["user"]["id"]] for write in writes]
@@ -176,8 +191,8 @@ class Tandem:
             for connection in self._idle.pop((os.getpid(), gateway), []):
                 connection.close()
 
-    def _path(self, id: str) -> str:
-        return f"{_user_path(id)}?include={self._include}"
+    def _path(self, id: str, condition: str | None = None) -> str:
+        return _user_path(id) + _query({"include": self._include, "if": condition})
 
     def _begin(self) -> _Call:
         (stamp, until), now = self._stamp, time.monotonic()
@@ -197,6 +212,8 @@ class Tandem:
             if response.status < 300:
                 return response
             error = _error(response)
+            if call.may_have_run and error.status == 412 and "If-Match" not in headers:  # an ETag never returns
+                raise TandemError(503, "uncertain", MAY_YET_HOLD)
             if error.status not in (428, 429, 502, 503, 504):
                 raise error
 
@@ -258,8 +275,17 @@ def _user_path(id: str) -> str:
     return f"{USERS}/{id}"
 
 
+def _query(parameters: dict[str, str | None]) -> str:
+    query = urlencode({name: value for name, value in parameters.items() if value is not None})
+    return query and "?" + query.replace("+", "%20")  # some parameters read a + as a plus
+
+
 def _user(user: Json) -> Json:
     return {"attributes": {}, **user}  # the gateway omits empty attributes
+
+
+def _uncertain(ids: list[str], detail: str) -> dict[str, Json]:
+    return {id: {"status": 503, "id": id, "problem": {"code": "uncertain", "detail": detail}} for id in ids}
 
 
 def _error(response: Response) -> TandemError:

@@ -97,6 +97,7 @@ type exampleClient struct {
 	count             []string // reads all users, and prints their number
 	quickstart        []string // nil if the client cannot write
 	untrustedIDs      []string // reads and deletes each further argument
+	conditional       []string // patches, deletes and batches under the condition in its last argument; prints the errors
 }
 
 var exampleClients = []exampleClient{{
@@ -104,6 +105,12 @@ var exampleClients = []exampleClient{{
 	count: []string{"-c", `import tandem; print(len(list(tandem.Tandem().find())), "users")`},
 	untrustedIDs: []string{"-c", `import sys, tandem
 for id in sys.argv[1:]: assert not tandem.Tandem().get(id) and not tandem.Tandem().delete(id)`},
+	conditional: []string{"-c", `import sys, tandem
+client, condition = tandem.Tandem(), sys.argv[1]
+for write in lambda: client.patch("a", {"name": "n"}, condition), lambda: client.delete("a", condition):
+    try: write()
+    except tandem.TandemError as error: print(error.code)
+print(client.batch([{"op": "delete", "user": {"id": "a"}, "if": condition}])[0]["problem"]["code"])`},
 }, {
 	name: "javascript", interpreter: "node", quickstart: []string{"quickstart.mjs"},
 	count: []string{"--input-type=module", "-e", `import {Tandem} from './tandem.mjs';
@@ -114,6 +121,11 @@ console.log(n, 'users');`},
 for (const id of [undefined, ...process.argv.slice(1)]) {
   if (await new Tandem().get(id) || await new Tandem().delete(id)) throw id;
 }`},
+	conditional: []string{"--input-type=module", "-e", `import {Tandem} from './tandem.mjs';
+const client = new Tandem(), condition = process.argv[1];
+await client.patch('a', {name: 'n'}, condition).catch(error => console.log(error.code));
+await client.delete('a', condition).catch(error => console.log(error.code));
+console.log((await client.batch([{op: 'delete', user: {id: 'a'}, if: condition}]))[0].problem.code);`},
 }, {
 	name: "mirror", interpreter: "python3", count: []string{"mirror.py"},
 }}
@@ -217,6 +229,8 @@ func TestTheExampleClients(t *testing.T) {
 		{"bounds a batch's retries", true, boundsABatchsRetries},
 		{"keeps an expired stamp", true, keepsAnExpiredStamp},
 		{"sends no untrusted id", true, sendsNoUntrustedID},
+		{"sends an empty condition", true, sendsAnEmptyCondition},
+		{"doubts a 412 after a lost attempt", true, doubtsALateRefusal},
 	} {
 		for _, client := range exampleClients {
 			if !scenario.writes || client.quickstart != nil {
@@ -360,5 +374,42 @@ func sendsNoUntrustedID(t *testing.T, client exampleClient) {
 	args := slices.Concat(client.untrustedIDs, ids)
 	if out, err := runExample(t, gateway, client.interpreter, args); err != nil {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// sendsAnEmptyCondition checks that a condition that is empty by mistake does not make a write unconditional.
+func sendsAnEmptyCondition(t *testing.T, client exampleClient) {
+	r := newRig(t, ample, ample/2)
+	r.Must(201, "POST", "/api/user", `{"id":"a","name":"Ada","email":"","group":1}`)
+	out, err := runExample(t, r.URL, client.interpreter, slices.Concat(client.conditional, []string{""}))
+	if err != nil || strings.Count(out, "\n") != 3 {
+		t.Errorf("got %v, want three errors:\n%s", err, out)
+	}
+	if got := r.Must(200, "GET", "/api/user/a", "").Body; !strings.Contains(got, "Ada") {
+		t.Errorf("got %s, want an unchanged user", got)
+	}
+}
+
+// doubtsALateRefusal drops each write's first attempt. That may still arrive, when its condition holds again.
+func doubtsALateRefusal(t *testing.T, client exampleClient) {
+	r := newRig(t, ample, ample/2)
+	r.Must(201, "POST", "/api/user", `{"id":"a","name":"Ada","email":"","group":1}`)
+	routes := Routes(r.service)
+	var keys sync.Map
+	lossy := serveExample(t, func(w http.ResponseWriter, q *http.Request) {
+		if q.Header.Get(api.StampHeader) != api.NoStamp {
+			if _, isRepeat := keys.Swap(q.Header.Get("Idempotency-Key"), true); !isRepeat {
+				panic(http.ErrAbortHandler)
+			}
+		}
+		routes.ServeHTTP(w, q)
+	})
+
+	args := slices.Concat(client.conditional, []string{`name="Ada" AND name="a+b &c"`})
+	for gateway, code := range map[string]string{r.URL: "precondition_failed", lossy: "uncertain"} {
+		out, err := runExample(t, gateway, client.interpreter, args)
+		if err != nil || out != strings.Repeat(code+"\n", 3) {
+			t.Errorf("got %v, want %s three times:\n%s", err, code, out)
+		}
 	}
 }
