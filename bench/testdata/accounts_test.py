@@ -20,6 +20,7 @@ from typing import Any, TypeVar
 from unittest import mock
 
 import accounts
+import billing
 import organizations
 import providers
 import tandem
@@ -75,7 +76,8 @@ def set_up() -> tuple[Accounts, providers.Providers]:
     expect.assertRaises(ValueError, Accounts, Tandem(), "1")
 
     expect.assertRaises(NotSetUp, providers.Providers, Accounts(client, "1"))
-    for line in f"{providers.__doc__}{organizations.__doc__}".splitlines():
+    expect.assertRaises(NotSetUp, billing.Seats, client)
+    for line in f"{providers.__doc__}{organizations.__doc__}{billing.__doc__}".splitlines():
         if line.startswith("    tandem "):
             command(*shlex.split(line)[1:])
     service = Accounts(client, "1")
@@ -83,6 +85,7 @@ def set_up() -> tuple[Accounts, providers.Providers]:
 
 
 service, social = set_up()
+seats = billing.Seats(client)
 accounts.ROUNDS = 1
 
 
@@ -420,6 +423,46 @@ class Flows(unittest.TestCase):
         self.assertEqual([[user["name"] for user in users] for users in found], [["Kim"], ["Jo", "Kim"], ["Kim"], []])
         self.assertEqual(list(found[0][0]["attributes"]), ["orgs"])
 
+    def test_counter(self) -> None:
+        id, _ = new_account()
+        self.assertCountEqual(together([partial(billing.count_visit, client, id)] * 16), range(1, 17))
+        self.assertIsNone(billing.count_visit(client, "nobody"))
+
+    def test_credits(self) -> None:
+        id, _ = new_account()
+        self.assertFalse(billing.spend(client, id, 1))
+        overwrite(id, credits=50)
+        self.assertEqual(together([partial(billing.spend, client, id, 7)] * 16).count(True), 7)
+        self.assertEqual([billing.spend(client, id, 1) for _ in range(2)], [True, False])
+        self.assertRaises(ValueError, billing.spend, client, id, -1)
+        self.assertFalse(billing.spend(client, "nobody", 1))
+        self.assertEqual(stored(id)["attributes"]["credits"], 0)
+
+    def test_seats(self) -> None:
+        ids, team = [new_account()[0] for _ in range(16)], 'A+B "&" 100%*'
+        joined = together([partial(seats.join, id, team, 5) for id in ids])
+        self.assertEqual([len(seats.held(id, team)) for id in ids], joined)
+        self.assertEqual(joined.count(True), 5)
+
+        member, other = ids[joined.index(True)], ids[joined.index(False)]
+        self.assertTrue(seats.join(member, team, 0), "a member stays when the team shrinks")
+        self.assertTrue(seats.join(member, team.lower(), 1))
+        seats.leave(member, team)
+        self.assertEqual(stored(member)["attributes"]["seats"], [team.lower() + "#0"])
+        self.assertEqual([seats.join(id, team, 5) for id in (other, member, "nobody")], [True, False, False])
+        self.assertRaises(ValueError, seats.join, member, "a#1", 5)
+
+    def test_a_member_holds_one_seat(self) -> None:
+        id, team = new_account()
+        self.assertEqual(together([partial(seats.join, id, team, 5)] * 16), [True] * 16)
+        self.assertEqual(len(seats.held(id, team)), 1)
+        self.assertEqual([seats.join(new_account()[0], team, 5) for _ in range(5)], [True] * 4 + [False])
+
+        for n in range(15):
+            with at_next_write(lose_response=True):
+                self.assertTrue(seats.join(id, f"{team}.{n}", 5))
+        self.assertRaisesRegex(TandemError, "^invalid_field", seats.join, id, "a 17th", 5)
+
     def test_a_fork_has_its_own_connections(self) -> None:
         id, _ = new_account()
         if not (child := os.fork()):
@@ -471,8 +514,22 @@ class Races(unittest.TestCase):
         self.assertEqual([owner(session) for session in results[3:]], [None] * 3, "a session outlived the reset")
         self.assertEqual(owner(service.log_in(email, passwords[results.index(True)])), id)
 
+    def count(self) -> None:
+        id, _ = new_account()
+
+        def visit() -> int | None:
+            try:
+                return billing.count_visit(client, id)
+            except TandemError as error:
+                self.assertEqual(error.code, "uncertain")
+                return None
+
+        counts = [count for count in together([visit] * 4) if count]
+        self.assertEqual(len(set(counts)), len(counts), "a visit was lost")
+        self.assertIn(stored(id)["attributes"].get("visits", 0), range(len(counts), 5))
+
     def test_while_a_node_dies(self) -> None:
-        flows = [self.sign_up, self.sign_in, self.log_in_and_out, self.lock_out, self.reset]
+        flows = [self.sign_up, self.sign_in, self.log_in_and_out, self.lock_out, self.reset, self.count]
         rounds, killed = 10, threading.Event()
         warm = threading.Semaphore(0)
 
