@@ -114,6 +114,7 @@ func grammarOptions(out, log io.Writer) []kong.Option {
 		valueDecoder(parseExactText), valueDecoder(parseDecimal), valueDecoder(parseEntityTag),
 		valueDecoder(parseSoughtEmail), valueDecoder(parseNewNode), valueDecoder(parseBackupDir),
 		valueDecoder(parseKeepPeriod), valueDecoder(parseJSONObject), valueDecoder(parseIDOrEmail),
+		valueDecoder(parseAmount), valueDecoder(parseElement),
 		kong.Help(printGroupedHelp)}
 }
 

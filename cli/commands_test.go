@@ -129,7 +129,7 @@ func TestCompletion(t *testing.T) {
 	for line, want := range map[string]string{
 		"us":                      "user :4",
 		"user c":                  "count create :4",
-		"user update a --if":      "--if-match :4",
+		"user update a --if-":     "--if-match :4",
 		"user list --token-f":     "--token-file :4",
 		"user get a -o ":          "table json :4",
 		"user get ":               ":4",

@@ -19,6 +19,7 @@ type restoreFlags struct {
 	Overwrite bool     `help:"Undo changes in a cluster that serves: create and update the users that differ from the backup." xor:"mode" env:"-"`
 	ID        []string `name:"id" help:"With --overwrite, only this user. Repeat the flag, or separate ids with commas." sep:"none" placeholder:"ID" env:"-"`
 	IDsFrom   []string `name:"ids-from" help:"With --overwrite, only the users in this file, one id to a line; - is standard input." sep:"none" placeholder:"FILE" env:"-"`
+	Fields    []string `help:"With --overwrite, only these fields, such as email,attributes.address.city. No user is created or deleted." sep:"none" placeholder:"LIST" env:"-"`
 	Prune     bool     `help:"With --overwrite, also delete the selected users that did not exist at that time." env:"-"`
 	Private   bool     `help:"With --overwrite, also restore the private attributes and login_blocked of the users that exist. That brings back old passwords and ended sessions, and lifts blocks." env:"-"`
 	Partial   bool     `help:"Restore what is intact, although files of the backup are damaged." env:"-"`
@@ -46,8 +47,10 @@ func (restoreFlags) Help() string {
 // Validate is called by kong.
 func (flags restoreFlags) Validate() error {
 	switch {
-	case !flags.Overwrite && (flags.Prune || flags.Private || len(flags.ID)+len(flags.IDsFrom) > 0):
-		return errors.New("--id, --ids-from, --prune and --private need --overwrite")
+	case !flags.Overwrite && (flags.Prune || flags.Private || len(flags.ID)+len(flags.IDsFrom)+len(flags.Fields) > 0):
+		return errors.New("--id, --ids-from, --fields, --prune and --private need --overwrite")
+	case flags.Prune && len(flags.Fields) > 0:
+		return errors.New("--prune and --fields cannot be combined, because --fields deletes no user")
 	case slices.Contains(flags.IDsFrom, "-") && slices.Contains(flags.ExceptIDsFrom, "-"):
 		return errors.New("--ids-from and --except-ids-from cannot both read standard input")
 	case flags.Pin != "" && flags.At == nil:

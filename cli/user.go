@@ -51,10 +51,10 @@ const (
 // Help returns the details that kong prints for the command.
 func (userCommands) Help() string {
 	return "Exit code: 0 done, 1 invalid request, 3 the gateway or the user's shard is unavailable, 4 no such user, " +
-		"5 the user exists, its ETag differs, another user has a value that must be unique, or several have the " +
-		"email to get, 6 the token is missing or insufficient, 80 invalid flags. An update or delete with --filter " +
-		"also has: 1 not confirmed or the filter is doubtful, 2 incomplete (repeat it), 5 some users had changed or " +
-		"were rejected."
+		"5 the user exists, --if or --if-match does not hold, another user has a value that must be unique, or several " +
+		"have the email to get, 6 the token is missing or insufficient, 80 invalid flags. An update or delete with " +
+		"--filter also has: 1 not confirmed or the filter is doubtful, 2 incomplete, 5 some users no longer matched " +
+		"or were rejected."
 }
 
 // ProvideClient is called by kong, which passes the result to the subcommand's Run.
@@ -195,6 +195,7 @@ func (flags createFlags) Run(std command.Streams, parsed *kong.Context, user *us
 // selectionFlags choose the users of an update or a delete.
 type selectionFlags struct {
 	ID      userID     `arg:"" optional:"" help:"Id of the user, unless --filter is given."`
+	If      *exactText `help:"Write a user only if it matches this filter, such as 'attributes.credits>=5'." placeholder:"FILTER" env:"-"`
 	IfMatch entityTag  `help:"Fail unless the user still has this ETag." placeholder:"ETAG" env:"-"`
 	Filter  *exactText `help:"Write all users that match this filter, after showing their number and a sample, and asking." placeholder:"FILTER" env:"-"`
 	Yes     bool       `help:"With --filter, do not ask." env:"-"`
@@ -212,13 +213,28 @@ func (flags selectionFlags) Validate(parsed *kong.Context) error {
 		return errors.New("expected either an id or --filter; put a filter that has spaces in quotes")
 	case byFilter && strings.TrimSpace(string(*flags.Filter)) == "": // probably an unset shell variable
 		return errors.New("--filter: expected a condition; to select all users, write 'id:*'")
+	case flags.If != nil && strings.TrimSpace(string(*flags.If)) == "":
+		return errors.New("--if: expected a condition")
 	case byFilter && flags.IfMatch != "":
-		return errors.New("--if-match needs an id; --filter always skips the users that have changed")
+		return errors.New("--if-match needs an id; --filter always skips the users that no longer match")
 	case !byFilter && (flags.Yes || flags.DryRun || flags.TrustFilter):
 		return errors.New("--yes, --dry-run and --trust-filter need --filter")
 	}
 
+	if refuseRepeats(parsed, "if") != nil {
+		return errors.New("--if can be given only once; join the conditions with AND")
+	}
+
 	return refuseRepeats(parsed, "filter")
+}
+
+// conditionOf returns the filter that a user must match when it is written, or "" if there is none.
+func conditionOf(flags selectionFlags) string {
+	if flags.Filter != nil && flags.If != nil {
+		return fmt.Sprintf("(%s) AND (%s)", *flags.Filter, *flags.If)
+	}
+
+	return string(*cmp.Or(flags.Filter, flags.If, new(exactText))) // as it is, because it may be at the limits
 }
 
 // updateFlags are the flags of "tandem user update". A nil flag leaves that field of the user unchanged.
@@ -228,6 +244,10 @@ type updateFlags struct {
 	Email      *exactText `help:"New email address." placeholder:"EMAIL" env:"-"`
 	Group      *decimal   `help:"New group." placeholder:"N" env:"-"`
 	Attributes jsonObject `help:"JSON object to merge into the attributes. A key with the value null is removed." placeholder:"JSON" env:"-"`
+
+	Increment []amount  `help:"Add to a number, as in attributes.credits=-5. Repeatable." placeholder:"PATH=N" sep:"none" env:"-"`
+	Add       []element `help:"Append to an array unless it has the value, as in attributes.roles=editor. The value is JSON, or else a text. Repeatable." placeholder:"PATH=VALUE" sep:"none" env:"-"`
+	Remove    []element `help:"Remove a value from an array. Repeatable." placeholder:"PATH=VALUE" sep:"none" env:"-"`
 }
 
 // dottedKey matches a key that looks like a path, unlike the URLs that some systems use as keys.
@@ -248,8 +268,9 @@ func warnOfAttributes(parsed *kong.Context, object jsonObject, log io.Writer) {
 // Run runs "tandem user update".
 func (flags updateFlags) Run(std command.Streams, parsed *kong.Context, user *userCommands,
 	gateway httpapi.Client) error {
-	if flags.Name == nil && flags.Email == nil && flags.Group == nil && flags.Attributes == "" {
-		return errors.New("nothing to change: give --name, --email, --group or --attributes")
+	hasOperation := len(flags.Increment)+len(flags.Add)+len(flags.Remove) > 0
+	if flags.Name == nil && flags.Email == nil && flags.Group == nil && flags.Attributes == "" && !hasOperation {
+		return errors.New("nothing to change: give --name, --email, --group, --attributes, --increment, --add or --remove")
 	}
 
 	if flags.Attributes == attributes.RemoveAll { // jq prints that for a missing field
@@ -258,8 +279,10 @@ func (flags updateFlags) Run(std command.Streams, parsed *kong.Context, user *us
 
 	warnOfAttributes(parsed, flags.Attributes, std.Log)
 
-	change := httpapi.Fields{Name: (*string)(flags.Name), Email: (*string)(flags.Email), Group: (*int64)(flags.Group),
-		Attributes: flags.Attributes.value()}
+	change, err := changeOf(flags)
+	if err != nil {
+		return err
+	}
 	if flags.Filter != nil {
 		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: bulkUpdate, User: change})
 	}
@@ -270,8 +293,13 @@ func (flags updateFlags) Run(std command.Streams, parsed *kong.Context, user *us
 	}
 
 	change.ID = (*string)(&flags.ID)
+	gateway = httpapi.WithCondition(gateway, conditionOf(flags.selectionFlags))
 	updated, err := httpapi.UpdateUser(gateway, change, string(flags.IfMatch))
-	if err != nil {
+	switch {
+	case errors.Is(err, httpapi.ErrUncertain) && hasIncrement(change): // even a rejection may follow an applied attempt
+		text := printable(err.Error()) + "; read the user to find out, because a second increment would count too"
+		return command.Exit(ExitUnreachable, errors.New(text))
+	case err != nil:
 		return requestFailure(err)
 	}
 
@@ -287,6 +315,7 @@ func (flags deleteFlags) Run(std command.Streams, user *userCommands, gateway ht
 		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: bulkDelete})
 	}
 
+	gateway = httpapi.WithCondition(gateway, conditionOf(flags.selectionFlags))
 	if err := httpapi.DeleteUser(gateway, string(flags.ID), string(flags.IfMatch)); err != nil {
 		return requestFailure(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"strconv"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"testing"
 
 	"tandem/cli/internal/command"
-	"tandem/gateway/rest"
 	"tandem/shard"
 )
 
@@ -72,7 +70,8 @@ func TestBulkWritesOnlyWhatWasConfirmed(t *testing.T) {
 		t.Run(command, func(t *testing.T) {
 			r := newBulkRig(t, 2200)
 			meanwhile := slowYes(func() {
-				r.Must(200, "PUT", "/api/user/1", `{"name":"changed"}`) // a match changes
+				r.Must(200, "PUT", "/api/user/1", `{"group":7}`)        // a match ceases to match
+				r.Must(200, "PUT", "/api/user/5", `{"name":"changed"}`) // another changes, but still matches
 				r.Must(200, "PUT", "/api/user/2", `{"group":1}`)        // another user begins to match
 				r.Must(204, "DELETE", "/api/user/3", "")                // a match is deleted
 			})
@@ -88,7 +87,7 @@ func TestBulkWritesOnlyWhatWasConfirmed(t *testing.T) {
 				expectMention(t, log, want)
 			}
 
-			for filter, want := range map[string]string{"group=1": "2\n", "group=0": "1099\n"} {
+			for filter, want := range map[string]string{"group=1": "1\n", "group=0": "1099\n"} {
 				if _, got, _ := runUser(r.URL, "count", "--filter", filter); got != want {
 					t.Errorf("users with %s: got %q, want %q", filter, got, want)
 				}
@@ -140,6 +139,8 @@ func TestBulkWritesNothingUnconfirmed(t *testing.T) {
 			"--filter=\t --yes":                  "expected a condition",
 			"--filter=a --filter=b":              "only once",
 			"1 --dry-run":                        "need --filter",
+			"1 --if=":                            "--if: expected a condition",
+			"1 --if=a --if=b":                    "join the conditions",
 			"--filter=a --if-match=1-7-5f3a9c01": "needs an id",
 		} {
 			for _, command := range []string{"delete", "update --group=1"} {
@@ -184,21 +185,8 @@ func TestBulkAfterALostResponse(t *testing.T) {
 		"repeated with a new key":    {retryAfter: "60", code: ExitIncomplete, says: "0 skipped, 0 rejected, 3 uncertain"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			gateway := rest.Routes(newBulkRig(t, 3).service)
-			var lost atomic.Bool
-			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
-				if q.Method == http.MethodPost && !lost.Load() {
-					gateway.ServeHTTP(httptest.NewRecorder(), q)
-					lost.Store(true)
-					w.Header().Set("Retry-After", c.retryAfter)
-					w.WriteHeader(http.StatusBadGateway)
-					return
-				}
-				gateway.ServeHTTP(w, q)
-			}))
-			defer proxy.Close()
-
-			expectRun(t, c.code, c.says, "user", "delete", "--filter=id:*", "--yes", "--gateway", proxy.URL)
+			proxy := newBulkRig(t, 3).losingResponses(c.retryAfter, firstTime())
+			expectRun(t, c.code, c.says, "user", "delete", "--filter=id:*", "--yes", "--gateway", proxy)
 		})
 	}
 }

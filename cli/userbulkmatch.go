@@ -17,16 +17,18 @@ import (
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
 	"tandem/internal/api"
+	"tandem/shard"
 	"tandem/shard/attributes"
+	"tandem/shard/edit"
 )
 
 const sampleUsers = 10
 
 // bulkJob is what an update or delete by filter needs to find, check and show its matches.
 type bulkJob struct {
-	filter     string
-	conditions []api.Condition // of the filter
 	write      bulkWrite
+	conditions []api.Condition   // of its filter
+	edits      []shard.Edit      // of its operations
 	columns    []api.Column      // of the sample
 	check      filtercheck.Check // empty if the filter is trusted
 	private    []string          // set by saveMatches
@@ -35,8 +37,7 @@ type bulkJob struct {
 // expectedKeys returns the attributes of a filter that somebody should have, because the change does not introduce
 // them. If nobody has an excluded field, NOT selects everybody. If nobody has a required key, it selects nobody, as in
 // the repeat of a finished job.
-func expectedKeys(conditions []api.Condition, change httpapi.Fields) (excluded, required []string) {
-	introduced := attributes.Merge("", string(change.Attributes))
+func expectedKeys(conditions []api.Condition, introduced string) (excluded, required []string) {
 	for _, c := range conditions {
 		if c.Keys == nil || filtercheck.ValuesAt(introduced, c.Keys, false) != nil {
 			continue
@@ -56,8 +57,9 @@ func expectedKeys(conditions []api.Condition, change httpapi.Fields) (excluded, 
 // newFilterCheck returns the check for accidental matches of a job's filter. It first asks which of the attributes in
 // the filter nobody has, because those may be misspelt.
 func newFilterCheck(gateway httpapi.Client, job *bulkJob, log io.Writer) (filtercheck.Check, error) {
-	change := job.write.User
-	excluded, required := expectedKeys(job.conditions, change)
+	blank, _ := applyChange(api.User{}, job)
+	introduced := string(blank.Attributes)
+	excluded, required := expectedKeys(job.conditions, introduced)
 	for _, key := range required {
 		noteUnused(gateway, log, key)
 	}
@@ -71,7 +73,7 @@ func newFilterCheck(gateway httpapi.Client, job *bulkJob, log io.Writer) (filter
 		return nil, err
 	}
 
-	return filtercheck.New(job.conditions, unused, string(change.Attributes)), nil
+	return filtercheck.New(job.conditions, unused, introduced), nil
 }
 
 // newFinder returns a function that reports whether a filter matches any user. It asks only once about each filter,
@@ -90,7 +92,7 @@ func newFinder(gateway httpapi.Client, log io.Writer, failure *error) func(filte
 	}
 }
 
-// saveMatches writes a line with the id and the ETag of each user that matches a filter, and that a write would change.
+// saveMatches writes a line with the id of each user that matches a filter, and that a write would change.
 func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s bulkSummary, err error) {
 	s.Sample = []api.User{}
 	s.Total, err = httpapi.CountUsers(gateway, nil)
@@ -119,20 +121,21 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 
 		for _, text := range page.Users {
 			var user api.User
-			if json.Unmarshal(text, &user) != nil || user.Meta.ETag == "" {
-				return s, errors.New("the server is not a gateway (--gateway): expected users with ETags")
+			if json.Unmarshal(text, &user) != nil || user.ID == "" {
+				return s, errors.New("the server is not a gateway (--gateway): expected users")
 			}
 
 			s.Matched++
 			filtercheck.NoteKeys(job.check, &user)
-			if updated := applyChange(user, job); job.write.Op == bulkUpdate && api.SameUser(&user, &updated) {
+			updated, isValid := applyChange(user, job)
+			if job.write.Op == bulkUpdate && isValid && api.SameUser(&user, &updated) {
 				s.Unchanged++
 				continue
 			}
 
 			s.Remaining++
 			filtercheck.Inspect(job.check, &user, findsAnybody)
-			fmt.Fprintln(lines, user.ID, user.Meta.ETag)
+			fmt.Fprintln(lines, user.ID)
 			if len(s.Sample) < sampleUsers {
 				user.Attributes = shownAttributes(user.Attributes, job.columns, job.private)
 				s.Sample = append(s.Sample, user)
@@ -162,7 +165,7 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 // matchQuery returns the client and the query that read what a job needs of its matches.
 func matchQuery(gateway httpapi.Client, job *bulkJob) (httpapi.Client, url.Values) {
 	// A gateway before v0.11.0 is strict only on request.
-	query := url.Values{"filter": {job.filter}, "strict": {"true"}, "fields": {"id,name,email,group,meta"}}
+	query := url.Values{"filter": {job.write.If}, "strict": {"true"}, "fields": {"id,name,email,group,meta"}}
 	for _, column := range job.columns {
 		if strings.HasPrefix(column.Name, "attributes") {
 			query.Set("fields", "id,name,email,group,meta,attributes")
@@ -175,13 +178,19 @@ func matchQuery(gateway httpapi.Client, job *bulkJob) (httpapi.Client, url.Value
 	return gateway, query
 }
 
-// applyChange returns a user as an update would leave it, apart from its meta.
-func applyChange(user api.User, job *bulkJob) api.User {
-	change, current := job.write.User, string(user.Attributes)
+// applyChange returns a user as an update would leave it, apart from its meta. isValid is false if the user has a value
+// of the wrong type for an operation, and so would be rejected.
+func applyChange(user api.User, job *bulkJob) (_ api.User, isValid bool) {
+	change := job.write.User
+	edited, fault := edit.Apply(attributes.Merge(string(user.Attributes), string(change.Attributes)), job.edits)
+	if fault != nil {
+		return user, false
+	}
+
 	user.Name = *cmp.Or(change.Name, &user.Name)
 	user.Email = *cmp.Or(change.Email, &user.Email)
 	user.Group = *cmp.Or(change.Group, &user.Group)
-	user.Attributes = []byte(attributes.Merge(current, string(change.Attributes)))
+	user.Attributes = []byte(edited)
 
-	return user
+	return user, true
 }

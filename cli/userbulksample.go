@@ -21,6 +21,7 @@ func sampleColumns(conditions []api.Condition, change httpapi.Fields, times bool
 	for _, key := range changedKeys(change) {
 		named = append(named, api.Column{Name: api.AttributePrefix + key, Keys: []string{key}})
 	}
+	named = append(named, editedColumns(change)...)
 
 	columns := userColumns("", times, false)
 	for _, column := range named {
@@ -72,7 +73,7 @@ func shownAttributes(all jsontext.Value, columns []api.Column, private []string)
 func sampleTable(users []api.User, job *bulkJob) string {
 	rows := [][]string{columnTitles(job.columns)}
 	for _, user := range users {
-		updated := applyChange(user, job)
+		updated, _ := applyChange(user, job)
 
 		var row []string
 		for _, column := range job.columns {

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json/v2"
@@ -16,6 +17,7 @@ import (
 	"tandem/cli/internal/bulk"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
+	"tandem/internal/api"
 )
 
 // The matches are in the order of their shards, so as in a restore, the batches are small and several are in flight.
@@ -33,6 +35,8 @@ type matchBatch struct {
 	ids    []string
 	writes []*bulk.Write
 	err    error
+
+	settlesAt time.Time // see bulk.Sender; zero unless a write is in doubt
 }
 
 // writeMatches writes the users in a file from saveMatches, and adds the results to s. After a signal or a failure it
@@ -47,6 +51,15 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 	matches := bufio.NewReader(io.NewSectionReader(file, 0, math.MaxInt64))
 	finished := make(chan matchBatch)
 	total, unsent := s.Remaining, s.Remaining
+	var unwritten bytes.Buffer // the ids of finished batches that remain, as in the file
+
+	// A filter can hold again, so it does not keep a delayed attempt from writing after the command has ended.
+	settler := bulk.NewSender(nil, 0, func(note string) { progress.Note(display, note) })
+	defer bulk.Settle(settler)
+
+	post := func(gateway httpapi.Client, lines []*bulk.Write) error {
+		return postMatches(gateway, lines, hasIncrement(write.User))
+	}
 
 	for inFlight := 0; ; inFlight-- {
 		for ; inFlight < bulkBatches && unsent > 0 && ctx.Err() == nil; inFlight++ {
@@ -58,8 +71,9 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 			go func() {
 				retrying, cancel := context.WithTimeout(ctx, bulkRetryWindow)
 				defer cancel()
-				via := bulk.NewSender(postMatches, bulkRetryWindow, func(string) {})
+				via := bulk.NewSender(post, bulkRetryWindow, func(string) {})
 				batch.err = bulk.Send(retrying, via, gateway, batch.writes)
+				batch.settlesAt = via.SettlesAt
 				finished <- batch
 			}()
 		}
@@ -70,10 +84,24 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 		progress.Set(display, progress.Update{Phase: "writing", Unit: "users", Done: total - s.Remaining, Total: total})
 		batch := <-finished
 		for i, id := range batch.ids {
-			s = countMatch(s, id, batch.writes[i], display)
+			line := batch.writes[i]
+			s = countMatch(s, id, line, display)
+			if line.State == bulk.Pending && !line.MaybeApplied {
+				fmt.Fprintln(&unwritten, id)
+			}
+			if line.MaybeApplied && batch.settlesAt.After(settler.SettlesAt) {
+				settler.SettlesAt = batch.settlesAt
+			}
 		}
 		if batch.err != nil {
 			stop(batch.err)
+		}
+	}
+
+	// Only this list lets somebody finish an increment.
+	if mayCountTwice(write, s) {
+		for ids := bufio.NewScanner(io.MultiReader(&unwritten, matches)); ids.Scan(); {
+			progress.Note(display, "remaining "+ids.Text()+": not written")
 		}
 	}
 
@@ -92,9 +120,9 @@ func readMatches(matches *bufio.Reader, write bulkWrite, n int64) (batch matchBa
 			return matchBatch{}, fmt.Errorf("%w: %w", errMatchFile, err)
 		}
 
-		id, etag, _ := strings.Cut(strings.TrimSpace(match), " ")
-		write.User.ID, write.IfMatch = &id, etag
-		line := &bulk.Write{ETag: etag}
+		id := strings.TrimSpace(match)
+		write.User.ID = &id
+		line := &bulk.Write{}
 		line.Body, _ = json.Marshal(&write) // the flags were validated
 		batch.ids, batch.writes = append(batch.ids, id), append(batch.writes, line)
 		size += len(line.Body)
@@ -103,30 +131,45 @@ func readMatches(matches *bufio.Reader, write bulkWrite, n int64) (batch matchBa
 	return batch, nil
 }
 
-// postMatches sends lines with an idempotency key, so that the counts are exact. Their ETags make it safe to repeat
-// them after the key has expired. But a write may then fail because of its own earlier attempt, so a doubt remains.
-func postMatches(gateway httpapi.Client, lines []*bulk.Write) (err error) {
+// postMatches sends lines with an idempotency key, so that the counts are exact. A line that it leaves pending gets a
+// new key, and may then fail because of its own earlier attempt, so a doubt remains. An increment would count twice
+// instead, so with once, a doubt ends the command.
+func postMatches(gateway httpapi.Client, lines []*bulk.Write, once bool) (err error) {
 	writes := make([]httpapi.Write, len(lines))
 	for i, line := range lines {
-		writes[i] = httpapi.Write{Line: line.Body, IfMatch: line.ETag}
+		writes[i] = httpapi.Write{Line: line.Body}
 	}
 	httpapi.WriteAll(gateway, writes)
 
+	isFinal := false
 	for i, write := range writes {
 		line, status := lines[i], httpapi.StatusOf(write.Err)
 		line.MaybeApplied = line.MaybeApplied || errors.Is(write.Err, httpapi.ErrUncertain)
+		isInvalid := status == http.StatusUnprocessableEntity && httpapi.ProblemOf(write.Err).Code != api.CodeNeedsUpgrade
 		switch {
 		case write.Err == nil:
 			line.State = bulk.Changed
-		case status == http.StatusPreconditionFailed, status == http.StatusConflict, status == http.StatusUnprocessableEntity:
+		case status == http.StatusPreconditionFailed, status == http.StatusNotFound:
+			line.State = bulk.Unmet
+		case status == http.StatusConflict, isInvalid:
 			bulk.Reject(line, status, write.Err.Error())
 		default: // the other users would fare no better
 			err = write.Err
+			isFinal = isFinal || (once && line.MaybeApplied)
 		}
+	}
+	if isFinal {
+		return finalError{err}
 	}
 
 	return err
 }
+
+// finalError keeps bulk.Send from making another attempt. It hides its cause, since even a permanent one, such as too
+// large a request, can lead to that.
+type finalError struct{ error }
+
+func (finalError) Unwrap() error { return httpapi.ErrPermanent }
 
 // countMatch adds the result of a write to s, and reports a user that needs attention.
 func countMatch(s bulkSummary, id string, line *bulk.Write, display progress.Display) bulkSummary {
@@ -136,9 +179,9 @@ func countMatch(s bulkSummary, id string, line *bulk.Write, display progress.Dis
 	case line.MaybeApplied:
 		s.Uncertain++
 		progress.Note(display, "uncertain "+id+": the write may have been applied")
-	case line.Status == http.StatusPreconditionFailed:
+	case line.State == bulk.Unmet:
 		s.Skipped++
-		progress.Note(display, "skipped "+id+": the user was changed or deleted after it matched")
+		progress.Note(display, "skipped "+id+": the user no longer matches, or was deleted")
 	case line.State == bulk.Rejected:
 		s.Rejected++
 		progress.Note(display, "rejected "+id+": "+line.Reason)

@@ -50,7 +50,7 @@ var cliRows = map[string]row{
 		"shard/index", "internal/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "internal/api", "client/httpapi", "cli/userfile/...", "cli/moment",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
-		"shard/attributes", "cli/shared", "internal/kafka", "cli/sink", "internal/cli/dev",
+		"shard/attributes", "shard/edit", "cli/shared", "internal/kafka", "cli/sink", "internal/cli/dev",
 		"internal/ndjson", "internal/scratch", "internal/shell", "cli/internal/...")},
 	// The gateway links this one.
 	"cli/shared": {tool: true, imports: []string{"aggregator", "client/httpapi", "internal/api", "internal/proc"}},

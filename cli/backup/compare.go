@@ -20,9 +20,9 @@ type Census []spillFile
 // Pair is a user as a census and the backup know it.
 type Pair struct {
 	User              // as in the backup; without JSON if the user did not exist then
-	Seen  Fingerprint // as in the census, without the kept attributes
-	Whole Fingerprint // the same, with them
-	Kept  []string    // see Plan
+	Seen  Fingerprint // as in the census, within the scope
+	Whole Fingerprint // the same, with all that is outside it
+	Scope
 }
 
 var errStopped = errors.New("the caller has ended the loop")
@@ -37,7 +37,7 @@ func TakeCensus(plan Plan, users iter.Seq2[api.User, error]) (Census, error) {
 
 	for user, err := range users {
 		if err == nil && IsSelected(plan, user.ID) {
-			seen, whole := FingerprintWithout(&user, plan.Kept), FingerprintOf(&user)
+			seen, whole := FingerprintIn(plan.Scope, &user), FingerprintOf(&user)
 			hash = strconv.AppendUint(hash[:0], seen.Fields, 16)
 			hash = strconv.AppendUint(append(hash, ' '), whole.Fields, 16)
 			err = writeSpill(&census[ShardOf(plan, user.ID)], User{user.ID, hash, seen.Created})
@@ -88,7 +88,7 @@ func Compare(ctx context.Context, plan Plan, census Census, shard int) iter.Seq2
 
 		for part, err := range Fold(ctx, plan, shard) {
 			if err == nil {
-				err = join(append(part.Users, part.Erased...), &parts[part.ID.Part], plan.Kept, yield)
+				err = join(append(part.Users, part.Erased...), &parts[part.ID.Part], plan.Scope, yield)
 			}
 			if err != nil && err != errStopped {
 				yield(Pair{}, err)
@@ -101,7 +101,7 @@ func Compare(ctx context.Context, plan Plan, census Census, shard int) iter.Seq2
 }
 
 // join yields each user that is in users or in a file of a census, once.
-func join(users []User, counted *spillFile, kept []string, yield func(Pair, error) bool) error {
+func join(users []User, counted *spillFile, scope Scope, yield func(Pair, error) bool) error {
 	unseen := make(map[string]User, len(users))
 	for _, user := range users {
 		unseen[user.ID] = user
@@ -114,7 +114,7 @@ func join(users []User, counted *spillFile, kept []string, yield func(Pair, erro
 		hash, err := strconv.ParseUint(string(first), 16, 64)
 		whole, wholeErr := strconv.ParseUint(string(second), 16, 64)
 		err = cmp.Or(err, wholeErr)
-		pair := Pair{wanted, Fingerprint{hash, seen.Created}, Fingerprint{whole, seen.Created}, kept}
+		pair := Pair{wanted, Fingerprint{hash, seen.Created}, Fingerprint{whole, seen.Created}, scope}
 		if err == nil && !yield(pair, nil) {
 			return errStopped
 		}
@@ -127,7 +127,7 @@ func join(users []User, counted *spillFile, kept []string, yield func(Pair, erro
 	}
 
 	for _, user := range users {
-		if _, missing := unseen[user.ID]; missing && !yield(Pair{User: user, Kept: kept}, nil) {
+		if _, missing := unseen[user.ID]; missing && !yield(Pair{User: user, Scope: scope}, nil) {
 			return errStopped
 		}
 	}

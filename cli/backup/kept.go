@@ -1,30 +1,37 @@
 package backup
 
 import (
+	"cmp"
+	"encoding/json/jsontext"
 	"encoding/json/v2"
 
 	"tandem/internal/api"
 	"tandem/shard/attributes"
 )
 
-// Fingerprint returns the fingerprint of the backup's user without the kept attributes.
-func (p Pair) Fingerprint() Fingerprint { return withoutKept(p).Fingerprint() }
+// Scope says what an undo restores of the users that exist. The zero value is everything.
+type Scope struct {
+	Kept   []string     // the attributes that stay as they are
+	Fields *api.Include // unless it is nil, all other fields stay too; it names no kept attribute
+}
 
-// Matches reports whether a user is as in the backup, apart from the kept attributes. seen must leave those out.
-func (p Pair) Matches(seen Fingerprint) bool { return withoutKept(p).Matches(seen) }
+// Fingerprint returns the fingerprint of the backup's user within the scope.
+func (p Pair) Fingerprint() Fingerprint { return scoped(p).Fingerprint() }
 
-// FingerprintWithout is like FingerprintOf, but leaves some attributes out.
-func FingerprintWithout(user *api.User, keys []string) Fingerprint {
+// Matches reports whether a user is as in the backup, within the scope. seen must be from FingerprintIn.
+func (p Pair) Matches(seen Fingerprint) bool { return scoped(p).Matches(seen) }
+
+// FingerprintIn is like FingerprintOf, but leaves out what is outside a scope.
+func FingerprintIn(scope Scope, user *api.User) Fingerprint {
 	if user == nil {
 		return Fingerprint{}
 	}
-	rest := *user
-	rest.Attributes = []byte(omit(string(user.Attributes), keys))
+	created, _ := api.ParseTime(user.Meta.Created) // a malformed time differs from every known one
 
-	return FingerprintOf(&rest)
+	return User{JSON: encodeIn(scope, user), Created: created}.Fingerprint()
 }
 
-// Keeping returns a pair whose user has the kept attributes of current, in place of those in the backup. It changes
+// Keeping returns a pair whose user has what current has outside the scope, in place of what the backup has. It changes
 // nothing unless both users exist.
 func Keeping(p Pair, current *api.User) Pair {
 	if current == nil || !p.Exists() {
@@ -32,6 +39,11 @@ func Keeping(p Pair, current *api.User) Pair {
 	}
 
 	user := decodeUser(p.User)
+	if p.Fields != nil {
+		user = withFields(*current, user, p.Fields)
+		p.JSON = appendUser(nil, user)
+	}
+
 	then, now := string(user.Attributes), string(current.Attributes)
 	others := omit(then, p.Kept)
 
@@ -49,15 +61,28 @@ func Keeping(p Pair, current *api.User) Pair {
 	return p
 }
 
-func withoutKept(p Pair) User {
-	if !p.Exists() || len(p.Kept) == 0 {
+func scoped(p Pair) User {
+	isWhole := len(p.Kept) == 0 && p.Fields == nil
+	if !p.Exists() || isWhole {
 		return p.User
 	}
-
 	user := decodeUser(p.User)
-	user.Attributes = []byte(omit(string(user.Attributes), p.Kept))
 
-	return User{p.ID, appendUser(nil, user), p.Created}
+	return User{p.ID, encodeIn(p.Scope, &user), p.Created}
+}
+
+// encodeIn returns the JSON of what a scope has of a user.
+func encodeIn(scope Scope, user *api.User) jsontext.Value {
+	include := *cmp.Or(scope.Fields, &api.Include{})
+	include.Hidden = scope.Kept
+	text := jsontext.Value(api.AppendUser(nil, api.RecordOf(user), include))
+
+	// A key that comes back goes to the end of its object, so the order cannot count.
+	if scope.Fields != nil {
+		_ = text.Format(jsontext.ReorderRawObjects(true)) // it is valid
+	}
+
+	return text
 }
 
 // omit returns attributes without some of their top-level keys.

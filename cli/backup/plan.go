@@ -52,8 +52,7 @@ type Plan struct {
 	// Erased has the versions that count as deleted, whatever the time.
 	Erased manifest.Erased
 
-	// Kept are the attributes that an undo leaves as they are in the users that exist.
-	Kept []string
+	Scope
 }
 
 // Source is the file from which a shard is restored, and the number of parts into which the restore splits it.

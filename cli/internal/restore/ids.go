@@ -8,10 +8,28 @@ import (
 	"strings"
 
 	"tandem/cli/internal/command"
+	"tandem/internal/api"
 	"tandem/internal/shell"
 	"tandem/internal/textfile"
 	"tandem/shard"
 )
+
+// selectedFields parses --fields. It returns nil if the flag is not given.
+func selectedFields(flags Flags) (*api.Include, error) {
+	if len(flags.Fields) == 0 {
+		return nil, nil
+	}
+
+	fields, bad := api.ParseFields(strings.Join(flags.Fields, ","))
+	switch {
+	case len(bad) > 0:
+		return nil, errors.New("--fields: " + bad[0].Detail)
+	case fields.Meta || fields.Omit&api.HasID == 0:
+		return nil, errors.New("--fields: only name, email, group and attributes can be restored by themselves")
+	}
+
+	return &fields, nil
+}
 
 // selectedIDs returns the ids of --id and --ids-from, sorted and without repeats, or nil if neither flag is given. A
 // flag that names nobody is an error: it may be an unset variable or a failed query, and must not select everyone.

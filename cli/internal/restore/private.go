@@ -24,7 +24,8 @@ func markPrivate(ctx context.Context, j job) (_ job, err error) {
 	}
 
 	for _, key := range manifest.PrivateAt(j.plan.Manifest, j.plan.At) {
-		if slices.Contains(j.private, key) {
+		isLeftAlone := j.plan.Fields != nil && j.plan.Fields.Paths != nil && !isNamed(j.plan, key)
+		if slices.Contains(j.private, key) || isLeftAlone {
 			continue
 		}
 
@@ -75,13 +76,24 @@ func keptKeys(j job) []string {
 	return append(slices.Clone(j.private), systems.BlockKey)
 }
 
-// isNewOwner reports whether a user's id has been taken again since the restored time, by a user with kept attributes.
-// That may be another person, whose password must not open the restored account.
-func isNewOwner(plan backup.Plan, pair backup.Pair) bool {
-	isNewer := pair.Seen.Created != pair.Created && pair.Seen.Created > backup.TimeOf(plan).UnixMilli()
-	hasKept := pair.Whole != pair.Seen
+// isNamed reports whether --fields has a path that begins with an attribute.
+func isNamed(plan backup.Plan, key string) (found bool) {
+	if plan.Fields != nil {
+		_, found = plan.Fields.Paths[key]
+	}
 
-	return pair.Exists() && isNewer && hasKept && pair.Whole.Fields != pair.User.Fingerprint().Fields
+	return found
+}
+
+// isRecreated reports whether the cluster's user was created after the restored time, and so is not the backup's.
+func isRecreated(plan backup.Plan, pair backup.Pair) bool {
+	return pair.Seen.Created != pair.Created && pair.Seen.Created > backup.TimeOf(plan).UnixMilli()
+}
+
+// hasOtherKept reports whether a user has kept attributes, and is not as in the backup. If it was created again, that
+// may be another person, whose password must not open the restored account.
+func hasOtherKept(pair backup.Pair) bool {
+	return pair.Whole != pair.Seen && pair.Whole.Fields != pair.User.Fingerprint().Fields
 }
 
 // hadValuesBy reports whether each value of an attribute that a plan restores was certainly there by a time.

@@ -30,6 +30,7 @@ type Flags struct {
 	Pin             string
 	Overwrite       bool
 	ID, IDsFrom     []string
+	Fields          []string
 	Prune, Private  bool
 	Partial, DryRun bool
 	ExceptIDsFrom   []string
@@ -44,6 +45,10 @@ func Run(std command.Streams, flags Flags) error {
 		return err
 	}
 
+	fields, err := selectedFields(flags)
+	if err != nil {
+		return err
+	}
 	ids, err := selectedIDs(flags, std.In)
 	if err != nil {
 		return err
@@ -70,6 +75,7 @@ func Run(std command.Streams, flags Flags) error {
 	if err != nil {
 		return command.UnusableBackup(err)
 	}
+	j.plan.Fields = fields
 
 	outputs := []*io.Writer{&std.Out.To, &std.Log}
 	if flags.DryRun { // it has no work to save, so SIGPIPE may end it
