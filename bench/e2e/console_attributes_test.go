@@ -86,15 +86,16 @@ func TestAttributesInBrowser(t *testing.T) {
 	b.agree("Discard your edits?")
 	expect(first)
 
-	// Edits are not saved over another client's change. They are applied to it, and saved at the second attempt.
+	// Edits are not saved over another client's change of the same value. They are applied to the new version, and saved
+	// at the second attempt.
 	b.press("[aria-label='Change ada']")
 	b.rewrite(`"role": "admin",`, `"price": 2.50,`)
 	b.rewrite(`"London",`, `"Paris"`)
 	b.rewrite(`"zip": "N1"`, "")
-	c.must(200, "PUT", "/api/user", `{"id":"ada","attributes":{"address":{"floor":3.0}}}`)
+	c.must(200, "PUT", "/api/user", `{"id":"ada","attributes":{"address":{"zip":"N2","floor":3.0}}}`)
 	b.submit(nil)
 	b.says("edit", "changed meanwhile")
-	expect(`"address":{"city":"London","zip":"N1","floor":3.0},"role":"admin",` + untouched)
+	expect(`"address":{"city":"London","zip":"N2","floor":3.0},"role":"admin",` + untouched)
 	b.submit(nil)
 	b.says("said", "ada saved")
 	expect(`"address":{"city":"Paris","floor":3.0},` + untouched + `,"price":2.50`)

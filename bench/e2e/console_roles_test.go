@@ -86,7 +86,18 @@ func checkOffers(b browser, role string) {
 	b.press("[data-id=a]")
 	b.says("private-hint", "not shown: secret")
 	b.shows("#user [type=submit], #user :read-write", mayWrite)
+	b.shows("#reveal", role == "admin")
+	if role != "admin" {
+		b.says("private-hint", "needs a token with the permission private")
+	}
 	b.keep(role+"-edit", chromedp.CaptureScreenshot())
+	if role == "write" {
+		b.rewrite(`"Zorro"`, `"Zorro", "secret": null`)
+		b.submit(nil)
+		b.says("refused", "the private attribute secret needs a token")
+		b.rewrite(`, "secret": null`, "")
+	}
+	b.becomes("!(document.body.innerHTML + " + attributesField + ".value).includes('s3cret')")
 	b.run(chromedp.KeyEvent(kb.Escape))
 	b.shows("dialog", false)
 }
@@ -151,7 +162,7 @@ func checkSelection(b browser, c *testCluster) {
 	b.run(chromedp.EmulateViewport(1440, 844))
 	b.press("#remove")
 	b.shoot("selected-1440")
-	c.must(200, "PUT", "/api/user", `{"id":"b","group":2}`, asAdmin...)
+	c.must(200, "PUT", "/api/user", `{"id":"b","name":"Zorro II"}`, asAdmin...)
 	c.must(204, "DELETE", "/api/user/e", "", asAdmin...)
 	b.agree("Delete these 4 users?")
 	b.says("said", "2 users deleted")

@@ -119,6 +119,7 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 		b.becomes(fmt.Sprintf("sent === %q", fmt.Sprintf(`{"id":%q,"group":%d}`, u.ID, u.Group)))
 		expect(u)
 
+		u.Name += "2"
 		put(u) // a newer version than the one in the table
 		b.press("[aria-label='Delete " + u.ID + "']")
 		b.agree("Delete this user?")
@@ -138,7 +139,7 @@ func TestUnusualUsersInBrowser(t *testing.T) {
 	b.press("#all")
 	b.press("[aria-label='Change breaks']")
 	b.becomes("document.getElementById('edit').open")
-	u.Group = 5
+	u.Group, u.Email = 5, "b@example.org"
 	put(u)
 	b.submit(map[string]string{"name": " 1\ntwo\nthree\n ", "email": ""})
 	b.says("edit", "changed meanwhile")

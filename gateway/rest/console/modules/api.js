@@ -1,6 +1,6 @@
 // Calls of the public REST API.
 
-import {parse, plain} from './json.js';
+import {format, parse, plain} from './json.js';
 
 // urlOf resolves a path against the page's URL without its credentials, because fetch rejects a URL that contains any.
 export const urlOf = path => new URL(path, location.origin + location.pathname).href;
@@ -17,7 +17,7 @@ export const userOf = tree => ({id: plain(tree.get('id')), name: plain(tree.get(
 // failure returns the error for a problem response.
 export const failure = problem => Object.assign(
   new Error([problem.detail, ...(problem.errors ?? []).map(e => `${e.field}: ${e.detail}`)].join('; ')),
-  {status: problem.status, position: problem.position, reason: problem.errors?.[0]?.detail,
+  {status: problem.status, code: problem.code, position: problem.position, reason: problem.errors?.[0]?.detail,
     element: problem.code === 'not_unique' ? problem.errors?.[1]?.field : undefined,
     field: problem.code === 'exists' ? 'id' : problem.errors?.[0]?.field});
 
@@ -32,13 +32,17 @@ export const send = async (method, path, {body, headers, signal} = {}) => {
   if (!response.headers.get('Content-Type')?.startsWith('application/problem+json')) {
     throw new Error(`A proxy responded ${response.status} ${response.statusText}`);
   }
-  throw Object.assign(failure(JSON.parse(text)), {retryAfter: response.headers.get('Retry-After'), hasETag: response.headers.has('ETag')});
+  throw Object.assign(failure(JSON.parse(text)), {retryAfter: response.headers.get('Retry-After')});
 };
 
 export const request = (method, path, options) => send(method, 'api/user/' + path, options);
 
 // queryOf encodes the parameters that have a value.
 export const queryOf = parameters => '?' + new URLSearchParams(Object.entries(parameters).filter(([, value]) => value));
+
+// quote writes a text for a filter. It escapes what looks like a wildcard, or the gateway would refuse a filter that
+// nobody has typed.
+export const quote = value => JSON.stringify(value).replaceAll('*', '\\u002a').replaceAll('%', '\\u0025');
 
 const maxAttempts = 3, maxLimit = 1000;
 
@@ -82,19 +86,27 @@ export const countUsers = async (query, signal) => plain((await read('count' + q
 
 // readUser takes the ETag from the body, because a proxy that compresses a response marks the header's as weak, which
 // If-Match would never accept.
-export const readUser = async id => {
-  const [user] = (await read(queryOf({id, include: 'meta'}))).body.map(userOf);
-  if (!user) throw new Error(`user ${id} not found`);
-  return user;
+export const readUser = async (id, hasPrivate = false) => {
+  const [user] = (await read(queryOf({id, include: hasPrivate ? 'meta,private' : 'meta'}))).body.map(userOf);
+  if (!user) throw Object.assign(new Error(`user ${id} not found`), {status: 404});
+  return {...user, hasPrivate};
 };
+
+// writeInBatch sends one write as a batch, which has its condition in the body. In a URL, a filter's values would reach
+// the logs of proxies, even private ones.
+const writeInBatch = async (op, user, {etag, filter}) => {
+  const line = parse(JSON.stringify({op, if_match: etag, if: filter})).set('user', user);
+  const {body} = await repeated('POST', 'batch', {body: format(line), headers: {'Content-Type': 'application/x-ndjson'}});
+  if (body.has('problem')) throw failure(plain(body.get('problem')));
+};
+
+// updateUser and deleteUser take an ETag or a filter as their condition.
+export const updateUser = (tree, condition) => condition.etag
+  ? request('PUT', '', {body: format(tree), headers: {'If-Match': condition.etag}}) : writeInBatch('update', tree, condition);
 
 // Migrated users can have these ids, which do not work in a path.
 const legacyIDs = ['.', '..', 'changes'];
 
-// deleteUser fails if the user has changed since it was read, which also makes it safe to repeat.
-export const deleteUser = async ({id, etag}) => {
-  if (!legacyIDs.includes(id)) return repeated('DELETE', encodeURIComponent(id), {headers: {'If-Match': etag}});
-  const {body} = await request('POST', 'batch',
-    {body: JSON.stringify({op: 'delete', user: {id}, if_match: etag}), headers: {'Content-Type': 'application/x-ndjson'}});
-  if (body.has('problem')) throw Object.assign(failure(plain(body.get('problem'))), {hasETag: body.has('etag')});
-};
+export const deleteUser = (id, condition) => condition.etag && !legacyIDs.includes(id)
+  ? repeated('DELETE', encodeURIComponent(id), {headers: {'If-Match': condition.etag}})
+  : writeInBatch('delete', parse(JSON.stringify({id})), condition);

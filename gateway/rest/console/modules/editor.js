@@ -1,8 +1,10 @@
 // The dialog that shows, creates or changes a user.
 
-import {readUser, request, userOf} from './api.js';
+import {readUser, request, updateUser, userOf} from './api.js';
+import {pathTo, textAt, writeUnlessChanged} from './conditions.js';
 import {confirmed, onDismiss} from './confirm.js';
 import {$} from './dom.js';
+import {editsIn, typeChanges, updateFor} from './edits.js';
 import {format, isObject, merged, parse, patchBetween, plain} from './json.js';
 import {loadSession, session} from './session.js';
 
@@ -22,6 +24,10 @@ const refuse = (text, field = '') => {
   if (text) message.scrollIntoView({block: 'nearest'}); // Save can be pressed wherever the form is scrolled
 };
 let editing = null; // the stored user; null for a new one
+let listed = null; // the user as the form was opened, without private attributes
+let contested = []; // the paths of the edited values that someone else has changed since then
+
+const isHidden = key => session.privateKeys.includes(key) && !editing.hasPrivate;
 
 // A textarea turns every line end into \n.
 const lineEnds = /\r\n?|\n/g;
@@ -41,7 +47,12 @@ const editedAttributes = () => {
     tree = parse(inputs.attributes.value.trim() ? inputs.attributes.value : '{}');
   } catch (e) { throw new Error(`attributes: ${e.message}`); }
   if (!isObject(tree)) throw new Error('attributes: expected a JSON object, such as {"role": "admin"}');
-  return editing ? patchBetween(editing.attributes, tree, 'attributes') : tree;
+  if (!editing) return tree;
+
+  // A hidden key cannot be deleted from the text, so null removes it.
+  const removals = [...tree].filter(([key, value]) => value === 'null' && isHidden(key));
+  for (const [key] of removals) tree.delete(key);
+  return new Map([...patchBetween(editing.attributes, tree, 'attributes'), ...removals]);
 };
 
 const fitHeight = area => {
@@ -55,12 +66,16 @@ const load = (user, keep = [], patch = new Map()) => {
   editing = user;
   for (const field of ['id', ...fields]) if (user && !keep.includes(field)) inputs[field].value = user[field];
   const attributes = merged(user?.attributes, patch);
+  for (const [key, value] of patch) if (isHidden(key)) attributes.set(key, value); // even a null
   inputs.attributes.value = attributes.size > 0 ? format(attributes, '\n') : '';
   areas.forEach(fitHeight);
 
   $('times').hidden = !user;
   for (const time of ['created', 'updated']) $(time).textContent = user?.[time] ?? 'unknown';
 };
+
+// rebase puts another version of the user beneath the edits.
+const rebase = user => load(user, editedFields(), editedAttributes());
 
 const saveButton = $('user').querySelector('[type=submit]'), cancelButton = $('user').querySelector('[value=cancel]');
 
@@ -80,9 +95,27 @@ const offer = ({mayWrite, mayUsePrivate, privateKeys}) => {
   cancelButton.textContent = mayWrite ? 'Cancel' : 'Close';
   $('edit-title').textContent = !mayWrite ? 'User' : editing ? 'Change user' : 'New user';
 
-  const advice = mayUsePrivate ? 'Saving leaves them alone, unless you type one.' : 'Your token cannot change them.';
-  $('private-hint').textContent = privateKeys.length === 0 ? ''
-    : `Private attributes are not shown: ${privateKeys.join(', ')}. ${mayWrite ? advice : ''}`;
+  const keys = privateKeys.join(', '), isShown = editing?.hasPrivate;
+  const advice = !mayUsePrivate ? 'Seeing or changing them needs a token with the permission private.'
+    : mayWrite ? 'Saving leaves them alone, unless you type one.' : '';
+  $('private').hidden = privateKeys.length === 0;
+  $('reveal').hidden = !editing || isShown || !mayUsePrivate;
+  $('private-hint').textContent = !isShown ? `Private attributes are not shown: ${keys}. ${advice}`
+    : `Private attributes are shown. This user has ${privateKeys.filter(key => editing.attributes.has(key)).join(', ') || 'none'}.`;
+};
+
+// reveal adds the private attributes to the form. The other values stay as they were shown, since edits rest on them.
+const reveal = async () => {
+  const stored = editing, [current] = await Promise.all([readUser(stored.id, true), loadSession()]);
+  if (editing !== stored || saveButton.ariaDisabled) return;
+  const isPrivate = ([key]) => session.privateKeys.includes(key), wasEdited = hasEdits();
+  rebase({...stored, hasPrivate: true, attributes: new Map([...[...current.attributes].filter(isPrivate),
+    ...[...stored.attributes].filter(member => !isPrivate(member))])});
+  if (!wasEdited) opened = contents();
+  offer(session);
+  refuse('');
+  inputs.attributes.setSelectionRange(0, 0); // they come first
+  inputs.attributes.focus();
 };
 
 // editUser opens the form for a stored user, or for a new one if id is empty. Once the form has been saved, it calls
@@ -92,7 +125,8 @@ export const editUser = async (id, onSaved) => {
   await loadSession();
   $('user').onsubmit = event => submit(event, onSaved);
   $('user').reset();
-  load(user);
+  load(listed = user);
+  contested = [];
   inputs.id.readOnly = Boolean(user);
   offer(session);
   opened = contents();
@@ -101,41 +135,74 @@ export const editUser = async (id, onSaved) => {
   if (user) inputs.name.focus();
 };
 
-// mayOverwrite asks before a patch replaces private attributes. Without the permission, the gateway refuses it anyway.
-const mayOverwrite = async patch => {
-  await loadSession();
+// mayOverwrite asks before a patch replaces or removes private attributes. Without the permission, the gateway refuses
+// it anyway.
+const mayOverwrite = patch => {
   const keys = session.privateKeys.filter(key => patch.has(key));
   if (keys.length === 0 || !session.mayUsePrivate) return true;
-  return confirmed(`Overwrite ${keys.join(', ')}?`, 'The user may have a private value there, such as a hash. '
-    + 'What you typed is stored as it is, without hashing.', 'Overwrite', 'Keep editing');
+  const effects = keys.map(key => patch.get(key) === 'null' ? `The private attribute ${key} will be removed.`
+    : `The private attribute ${key} will be stored as you typed it, without hashing.`);
+  return confirmed(`Overwrite ${keys.join(', ')}?`, effects.join('\n'), 'Overwrite', 'Keep editing');
 };
 
-// save sends the edits, and returns the user and a message, or null if it was called off. If the user has changed
-// meanwhile, it reloads whatever was not edited, and throws.
-const save = async () => {
-  const edited = editedFields(), attributes = editedAttributes(), id = inputs.id.value.trim();
-  if (edited.length === 0 && attributes.size === 0) return [editing, `${id} is unchanged`];
+const mayChangeTypes = changes => changes.length === 0 || confirmed(`Change the type of ${changes.length > 1 ? 'these values' : 'a value'}?`,
+  [...changes, 'An application that expects the old type may fail.'].join('\n'), 'Change type', 'Keep editing');
 
-  const tree = new Map(id ? [['id', JSON.stringify(id)]] : []);
-  for (const field of edited) tree.set(field, field === 'group' ? typed(field) : JSON.stringify(typed(field)));
-  if (attributes.size > 0) tree.set('attributes', attributes);
-  const stored = editing; // the form may be closed and reopened during the next request
-  if (stored && attributes.size > 0 && !await mayOverwrite(attributes)) return null;
-  if (editing !== stored || !$('edit').open) return null;
+const abridged = text => text.replace(/^(.{100}).+/su, '$1…');
+
+// update sends edits, unless someone else has changed one of the premises. Then it reloads whatever was not edited, and
+// throws. A value may never stay still, such as a counter, so after a second conflict the person can give it up.
+const update = async (stored, edits, premises) => {
+  const write = condition => updateUser(updateFor(stored.id, edits, !condition.etag), condition);
+  const error = await writeUnlessChanged(stored, premises, write).then(() => null, error => error);
+  if (!error) return;
+  const {current, changed, unstated = []} = error, doubtful = changed ?? unstated, paths = doubtful.map(pathTo);
+  if (doubtful.length === 0 || editing !== stored) throw error;
+
+  const reason = changed ? `${error.message}: ${changed.map(p => `${pathTo(p)} is now ${abridged(textAt(current, p))}`).join('; ')}.`
+    : 'This user is written so often that a change of the same value at the moment of saving could go unnoticed.';
+  const mayInsist = doubtful.every(p => premises.includes(p) && (!changed || contested.includes(pathTo(p))));
+  if (mayInsist && await confirmed(`Overwrite ${paths.join(', ')}?`, reason, 'Overwrite', 'Keep editing')) {
+    for (const edit of doubtful) edit.merges = false;
+    return update(stored, edits, premises.filter(premise => !doubtful.includes(premise)));
+  }
+  if (!changed) throw error;
+
+  contested.push(...paths);
+  rebase(current);
+  offer(session);
+  throw new Error(`${reason} Nothing was saved. What you did not edit is now current; save again to apply your edits.`);
+};
+
+// save sends the edits, and returns the user and a message, or null if it was called off.
+const save = async () => {
+  const stored = editing, before = listed; // the form may be closed and reopened during a request
+  const edited = editedFields(), attributes = editedAttributes(), id = inputs.id.value.trim();
+  if (edited.length === 0 && attributes.size === 0) return [before, `${id} is unchanged`];
+  const values = edited.map(field => [field, field === 'group' ? typed(field) : JSON.stringify(typed(field))]);
 
   try {
-    const user = userOf((await request(editing ? 'PUT' : 'POST', '?include=meta',
-      {body: format(tree), headers: editing && {'If-Match': editing.etag}})).body);
-    return [user, `${user.id} saved`];
+    if (!stored) {
+      const tree = new Map([...id ? [['id', JSON.stringify(id)]] : [], ...values]);
+      if (attributes.size > 0) tree.set('attributes', attributes);
+      const user = userOf((await request('POST', '?include=meta', {body: format(tree)})).body);
+      return [user, `${user.id} saved`];
+    }
+
+    await loadSession();
+    if (editing !== stored) return null;
+    if (!await mayChangeTypes(typeChanges(stored.attributes, attributes)) || !await mayOverwrite(attributes)) return null;
+
+    const edits = [...values.map(([field, value]) => ({keys: [field], value})), ...editsIn(attributes, stored.attributes)];
+    await update(stored, edits, edits.filter(({keys}) => !isHidden(keys[1]))); // nobody decides on a value that is hidden
+    return [await readUser(id).catch(() => before), `${id} saved`];
   } catch (e) {
     if (e.element) {
       const [, key, index] = e.element.split('.');
       const elements = plain(attributes.get(key) ?? stored.attributes.get(key)); // a move to another group sends none
       if (elements) e.message = `Another user has ${JSON.stringify(elements[index])} in ${key}.`;
     }
-    if (e.status !== 412) throw e;
-    load(await readUser(id), edited, attributes);
-    throw new Error('This user was changed meanwhile. What you did not edit is now current; save again to apply your edits.');
+    throw e;
   }
 };
 
@@ -144,16 +211,18 @@ const submit = async (event, onSaved) => {
   if (saveButton.hidden || saveButton.ariaDisabled) return; // a second click could create a second user
   refuse('');
   saveButton.ariaDisabled = 'true'; // a disabled button would lose the focus, and the dialog miss an Escape
-  const saved = await save().catch(problem => refuse(problem.message, problem.field));
+  const before = listed, saved = await save().catch(problem => refuse(problem.message, problem.field));
   saveButton.ariaDisabled = null;
   if (!saved) return;
-  $('edit').close();
+  if (listed === before) $('edit').close();
   onSaved(...saved);
 };
 
 export const startEditor = () => {
   cancelButton.addEventListener('click', leave);
   onDismiss($('edit'), leave);
+  $('reveal').addEventListener('click', () => reveal().catch(problem => refuse(problem.message)));
+  $('edit').addEventListener('close', () => { if (!$('edit').open) load(null); }); // private values leave the page
   addEventListener('beforeunload', event => { if (hasEdits()) event.preventDefault(); });
 
   for (const area of areas) {

@@ -1,6 +1,6 @@
 // What the text in the filter box stands for: a filter, a pasted value that identifies a user, or words to search for.
 
-import {countUsers} from './api.js';
+import {countUsers, quote} from './api.js';
 import {pathOf} from './columns.js';
 
 const fields = 'id|name|email|group|created|updated';
@@ -14,13 +14,6 @@ const id = /^\w[\w.~-]{0,127}$/, email = /^[^\s"=]+@\S+\.\S+$/, phone = /^[+(]*\
 export const login = new RegExp(`^(?!-?(attributes\\.|(${fields}):))[\\w.-]+:[^\\s"]+$`);
 const fieldOrLogin = /^\w+:[^\s"]+$/; // such as email:ann@example.org
 const personalName = /^[\p{L}\p{M} '’]+$/u;
-
-/**
- * quote escapes what looks like a wildcard, or the gateway would refuse a filter that nobody has typed.
- * @param {string} value
- * @returns {string}
- */
-const quote = value => JSON.stringify(value).replaceAll('*', '\\u002a').replaceAll('%', '\\u0025');
 
 /**
  * conditionsFor returns the conditions under which a value would identify a user. It leaves out private attributes, so

@@ -88,6 +88,7 @@ const readPage = async (view, cursors, signal) => {
   const known = cursors.slice(0, view.page).findLastIndex(cursor => typeof cursor === 'string');
   const skipped = await readUsers({...query, fields: 'id'}, cursors[known], (view.page - 1 - known) * pageSize, signal);
   const {users, next, warning, source} = await readUsers({...query, include: 'meta'}, skipped.next, pageSize, signal);
+  if (!strict) for (const user of users) user.selectedBy = filter; // words only search names and emails
   const hasTop = first && view.page === 1 && !view.order;
   const top = hasTop ? (await readUsers({filter: first, include: 'meta'}, '', pageSize, signal)).users : [];
   if (users.length > 0 || view.page === 1) {
