@@ -29,7 +29,7 @@ type runCommand struct {
 	Target       string            `help:"URL of the gateway, or of another service with the same REST API (default: TANDEM_GATEWAY, or ${localTarget}). tandem://host:port,… names nodes, to be called with the Go client."`
 	Rate         string            `help:"Operations per second, or max to search for the highest rate that meets the latency budget." default:"1000"`
 	Duration     time.Duration     `help:"How long the mix of operations runs; with --rate max, the length of each attempt." default:"60s"`
-	Mix          string            `help:"Operation mix: crud, attributes (crud with concurrent patches of attributes), or one of YCSB's core workloads a, b, c, d, e, f." enum:"crud,attributes,a,b,c,d,e,f" default:"crud"`
+	Mix          string            `help:"Operation mix: crud, attributes (crud with concurrent patches of attributes), credits (also with increments and conditional writes), or one of YCSB's core workloads a, b, c, d, e, f." enum:"crud,attributes,credits,a,b,c,d,e,f" default:"crud"`
 	Phases       string            `help:"Phases to execute: load, run, or both. Without load, pass --users-seed and --records of the run that loaded the users." default:"load,run"`
 	Check        bool              `help:"Record and check every user's history, and read all users back." default:"true" negatable:""`
 	Shared       bool              `help:"Other clients write at the same time, so do not check counts and lists."`
@@ -169,8 +169,8 @@ func checkConflicts(c runCommand, direct bool) error {
 		conflict = "--indexes requires --cluster"
 	case !c.Cluster && c.Bin != "":
 		conflict = "--bin requires --cluster"
-	case c.Mix == "attributes" && c.Fields != "":
-		conflict = "--mix attributes and --fields: attributes are not translated"
+	case workload.Has(workload.Mixes[c.Mix], workload.OpPatch) && c.Fields != "":
+		conflict = "--mix " + c.Mix + " and --fields: attributes are not translated"
 	case c.Phases == workload.PhaseLoad && c.Fault != "":
 		conflict = "--fault and --phases load: faults are injected in the run phase"
 	case len(c.FaultCommand) > 0 && c.Fault == "":

@@ -43,8 +43,9 @@ type Command struct {
 
 // Help describes the load and the kinds of fault.
 func (Command) Help() string {
-	return `The load has concurrent patches of attributes. With --unique, a tenth of it races for values. No two users
-may then share a value, no free value may be refused, and lookups must agree with the writes.
+	return `The load has concurrent patches of attributes, increments and conditional writes. With --unique, a tenth of
+it races for values. No two users may then share a value, no free value may be refused, and lookups must agree
+with the writes.
 
 A request may be late, but one that fails makes the run exit with 2. Exempt are the faults that stop or cut off
 the gateway or all nodes, and the double-… and disk-lone-… kinds. The summary counts those requests.

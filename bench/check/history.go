@@ -123,7 +123,7 @@ func groupByUser(samples []target.Sample) map[string][]porcupine.Operation {
 			continue
 		}
 
-		in := input{Kind: kind, User: s.Op.User, Match: s.Match}
+		in := input{Kind: kind, User: s.Op.User, Match: s.Match, Change: s.Op.Change}
 		if kind == workload.OpGet || kind == workload.OpDelete {
 			in.User = workload.User{ID: s.Op.User.ID}
 		}

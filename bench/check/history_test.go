@@ -1,7 +1,10 @@
 package check
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,7 +23,7 @@ func op(kind string, from, to int64, fields workload.User, status int, read work
 	if len(more) > 1 {
 		match = more[1]
 	}
-	return porcupine.Operation{Input: input{kind, fields, match}, Output: output{status, read, tag}, Call: from,
+	return porcupine.Operation{Input: input{Kind: kind, User: fields, Match: match}, Output: output{status, read, tag}, Call: from,
 		Return: to}
 }
 
@@ -128,6 +131,73 @@ func TestConcurrentPatchesMustAllSurvive(t *testing.T) {
 		history := append(c.history, op(workload.OpCreate, 1, 2, with(""), 201, with(""), "1"))
 		if got := checkHistory(history, UserState{Known: true}, time.Minute); (got == porcupine.Ok) != c.legal {
 			t.Errorf("%s: got %s", name, got)
+		}
+	}
+}
+
+func TestIncrementsCountOnceAndConditionsHold(t *testing.T) {
+	type history = []target.Sample
+	// Each request is sent at the given time, and takes 2 ns.
+	request := func(kind string, at time.Duration, c workload.Change, status int, result string) target.Sample {
+		s := target.Sample{Op: workload.Operation{Kind: kind, User: workload.User{ID: "a"}, Change: c}, Sent: at,
+			Done: at + 2, Status: status, Failed: status == 503}
+		if status == 200 {
+			s.Read = workload.User{ID: "a", Attributes: result}
+		}
+		return s
+	}
+	update := func(at time.Duration, c workload.Change, status int, result string) target.Sample {
+		return request(workload.OpUpdate, at, c, status, result)
+	}
+	remove := func(at time.Duration, needs int64, status int) target.Sample {
+		return request(workload.OpDelete, at, workload.Change{Needs: needs}, status, "")
+	}
+	get := func(result string) target.Sample { return request(workload.OpGet, 90, workload.Change{}, 200, result) }
+	has := func(credits int, roles ...string) string {
+		return fmt.Sprintf(`{"credits":%d,"roles":[%s]}`, credits, cmp.Or(strings.Join(roles, ","), `"x","y","x"`))
+	}
+	pay := func(amount int64) workload.Change { return workload.Change{Needs: amount, Credits: -amount} }
+	deposit, swap := workload.Change{Credits: 3}, workload.Change{Add: "z", Remove: "x"}
+	gone := request(workload.OpGet, 90, workload.Change{}, 404, "")
+
+	legal := map[string]history{
+		"concurrent increments":      {update(1, deposit, 200, has(8)), update(1, pay(5), 200, has(5)), get(has(8))},
+		"one of two payments":        {update(1, pay(10), 412, ""), update(1, pay(10), 200, has(0)), get(has(0))},
+		"no response, counted":       {update(1, deposit, 503, ""), get(has(13))},
+		"no response, not counted":   {update(1, deposit, 503, ""), get(has(10))},
+		"no response explains a 412": {update(1, pay(8), 503, ""), update(5, pay(7), 412, ""), get(has(2))},
+		"roles":                      {update(1, swap, 200, has(10, `"y","z"`)), update(5, swap, 200, has(10, `"y","z"`))},
+		"conditional deletes":        {remove(1, 11, 412), remove(5, 10, 204), remove(9, 10, 404), gone},
+		"refused before an upgrade":  {update(1, deposit, 422, ""), remove(1, 5, 400), get(has(10))},
+	}
+	illegal := map[string]history{
+		"counted twice":                {update(1, deposit, 200, has(16))},
+		"counted again later":          {update(1, deposit, 200, has(13)), get(has(16))},
+		"no response, counted twice":   {update(1, deposit, 503, ""), get(has(16))},
+		"not counted":                  {update(1, deposit, 200, has(10))},
+		"lost later":                   {update(1, deposit, 200, has(13)), get(has(10))},
+		"two count as one":             {update(1, deposit, 200, has(13)), update(1, deposit, 200, has(13))},
+		"overdrawn":                    {update(1, pay(7), 200, has(3)), update(1, pay(7), 200, has(-4))},
+		"no response, overdrawn":       {update(1, pay(11), 503, ""), get(has(-1))},
+		"412, but applied":             {update(1, pay(11), 412, ""), get(has(-1))},
+		"412 of a retry, but applied":  {update(1, pay(7), 412, ""), get(has(3))},
+		"412 with enough credits":      {update(1, pay(10), 412, "")},
+		"412 without a condition":      {update(1, deposit, 412, "")},
+		"412 for a missing user":       {remove(1, 0, 204), update(5, pay(11), 412, "")},
+		"412, but deleted":             {remove(1, 11, 412), gone},
+		"deleted despite a condition":  {remove(1, 11, 204)},
+		"no response, wrongly deleted": {remove(1, 11, 503), gone},
+		"an equal role stays":          {update(1, swap, 200, has(10, `"y","x","z"`))},
+		"a role is added twice":        {update(1, swap, 503, ""), get(has(10, `"y","z","z"`))},
+		"refused, but applied":         {update(1, deposit, 422, ""), get(has(13))},
+	}
+
+	initial := stored(workload.User{ID: "a", Attributes: has(10)}, "")
+	for want, cases := range map[porcupine.CheckResult]map[string]history{porcupine.Ok: legal, porcupine.Illegal: illegal} {
+		for name, samples := range cases {
+			if got := checkHistory(groupByUser(samples)["a"], initial, time.Minute); got != want {
+				t.Errorf("%s: got %s, want %s", name, got, want)
+			}
 		}
 	}
 }

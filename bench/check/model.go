@@ -6,6 +6,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"tandem/bench/target"
 	"tandem/bench/workload"
 )
 
@@ -14,6 +15,8 @@ type input struct {
 	Kind  string
 	User  workload.User
 	Match string // the If-Match header, or ""
+
+	Change workload.Change
 }
 
 // noResponse is the status of a write whose outcome is unknown: it may take effect at any later time, or never.
@@ -60,10 +63,14 @@ func userModel(initial UserState) porcupine.Model {
 }
 
 func describeInput(in input) string {
-	if in.User == (workload.User{ID: in.User.ID}) {
-		return in.Kind + " " + in.Match
+	text := in.Kind
+	if in.User != (workload.User{ID: in.User.ID}) {
+		text += " " + describeUser(in.User)
 	}
-	return fmt.Sprintf("%s %s %s", in.Kind, describeUser(in.User), in.Match)
+	if in.Change != (workload.Change{}) {
+		text += fmt.Sprintf(" %+v", in.Change)
+	}
+	return text + " " + in.Match
 }
 
 func describeOutput(out output) string {
@@ -87,10 +94,15 @@ func stepUser(s UserState, in input, out output) (bool, UserState) {
 	mustExist := s.Known && s.Present
 	mayHaveAnyTag := !s.Known || !s.Complete
 	mayMatch := in.Match == "" || in.Match == s.Tag || mayHaveAnyTag
-	mayChange := mayExist && mayMatch
+	holds := workload.Holds(in.Change, s.User)
+	mayChange := mayExist && mayMatch && (holds || !s.Complete)
+
+	if target.IsInvalid(out.Status) { // a history has these only if the cluster is outdated
+		return true, s
+	}
 
 	switch out.Status {
-	case http.StatusNotFound: // a conditional request for a missing user must fail with 412 instead
+	case http.StatusNotFound: // with If-Match, a request for a missing user must fail with 412 instead
 		return !mustExist && in.Match == "", absent
 	case http.StatusConflict:
 		if !s.Known {
@@ -99,7 +111,8 @@ func stepUser(s UserState, in input, out output) (bool, UserState) {
 		return s.Present, s
 	case http.StatusPreconditionFailed:
 		mustMatch := mustExist && s.Tag == in.Match
-		return in.Match != "" && !mustMatch, s
+		mayFailFilter := in.Change.Needs != 0 && mayExist && (!holds || !s.Complete)
+		return in.Match != "" && !mustMatch || mayFailFilter, s
 	}
 
 	switch {
@@ -108,7 +121,7 @@ func stepUser(s UserState, in input, out output) (bool, UserState) {
 	case in.Kind == workload.OpDelete:
 		return mayChange, absent
 	case out.User.ID == "": // an update whose response has no body
-		next := stored(workload.Merge(s.User, in.User), out.Tag)
+		next := stored(workload.Update(s.User, in.User, in.Change), out.Tag)
 		next.Complete = s.Complete
 		return mayChange, next
 	}
@@ -116,8 +129,8 @@ func stepUser(s UserState, in input, out output) (bool, UserState) {
 	// The only remaining cases are an update or a get that returned the user.
 	hasGivenFields := workload.Merge(out.User, in.User) == out.User
 	if in.Kind == workload.OpUpdate {
-		isExpected := hasGivenFields && (!s.Complete || out.User == workload.Merge(s.User, in.User))
-		// The ETag must change with the user. Only the removal of a missing attribute leaves the user as it is.
+		isExpected := hasGivenFields && (!s.Complete || out.User == workload.Update(s.User, in.User, in.Change))
+		// The ETag must change with the user. An update can leave the user as it is, as by removing what is missing.
 		isTagLegal := out.Tag == "" || out.Tag != s.Tag || out.User == s.User
 		return mayChange && isExpected && isTagLegal, stored(out.User, out.Tag)
 	}
@@ -134,7 +147,7 @@ func stepUser(s UserState, in input, out output) (bool, UserState) {
 
 // applyUnacknowledged returns the state after a write without a response, assuming that it executes now.
 func applyUnacknowledged(s UserState, in input) UserState {
-	matches := in.Match == "" || s.Tag == in.Match
+	matches := (in.Match == "" || s.Tag == in.Match) && workload.Holds(in.Change, s.User)
 
 	switch {
 	case in.Kind == workload.OpCreate && s.Known && !s.Present:
@@ -142,7 +155,7 @@ func applyUnacknowledged(s UserState, in input) UserState {
 	case in.Kind == workload.OpDelete && s.Known && s.Present && matches:
 		return UserState{Known: true}
 	case in.Kind == workload.OpUpdate && s.Complete && s.Present && matches:
-		return stored(workload.Merge(s.User, in.User), "")
+		return stored(workload.Update(s.User, in.User, in.Change), "")
 	case !s.Known || !s.Complete: // too little is known to tell whether the write has an effect
 		if in.Kind == workload.OpDelete {
 			return UserState{}

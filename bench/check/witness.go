@@ -31,12 +31,12 @@ func version(tag string) [2]uint64 {
 	return [2]uint64{epoch, lsn}
 }
 
-// versionOrder returns the indexes of the operations whose response has an ETag, oldest version first. A write comes
-// before the reads of its version.
+// versionOrder returns the indexes of the successful operations whose response has an ETag, oldest version first. A
+// write comes before the reads of its version.
 func versionOrder(history []porcupine.Operation, versions [][2]uint64) []int {
 	var order []int
 	for i, o := range history {
-		if o.Output.(output).Tag != "" {
+		if out := o.Output.(output); out.Tag != "" && out.Status != http.StatusPreconditionFailed {
 			order = append(order, i)
 		}
 	}

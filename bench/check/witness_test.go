@@ -62,6 +62,15 @@ func proves(history []porcupine.Operation) bool {
 	return findWitness(required, versionOrder(required, versions), UserState{Known: true})
 }
 
+func TestETagOfA412DoesNotHideTheWitness(t *testing.T) {
+	u := workload.User{ID: "a", Name: "n1"}
+	renamed := workload.User{ID: "a", Name: "n2"}
+	if !proves([]porcupine.Operation{op(workload.OpCreate, 1, 2, u, 201, u, "1"),
+		op(workload.OpUpdate, 3, 9, u, 412, workload.User{}, "2", "1"), op(workload.OpUpdate, 4, 8, renamed, 200, renamed, "2")}) {
+		t.Error("a 412 that was sent before the write of its ETag needs the exhaustive search")
+	}
+}
+
 func TestVersionIsParsedWithAndWithoutClusterSuffix(t *testing.T) {
 	for _, tag := range []string{`"3-17"`, `"3-17-5f3a9c01"`} {
 		if got := version(tag); got != [2]uint64{3, 17} {

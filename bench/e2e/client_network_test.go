@@ -104,8 +104,9 @@ func (n *network) record(round int, faults []string, length time.Duration) map[s
 				own = n.connect(url)
 			}
 			c := &caller{Client: target.Client{Direct: own, Timeout: patience, Start: start}, transport: transport,
-				user:  fmt.Sprint(transport, "-", round, "-", i/2),
-				kinds: []string{workload.OpUpdate, workload.OpUpdate, workload.OpUpdate, workload.OpModify, workload.OpGet}}
+				user: fmt.Sprint(transport, "-", round, "-", i/2),
+				kinds: []string{workload.OpUpdate, workload.OpUpdate, workload.OpSpend, workload.OpSpend, workload.OpModify,
+					workload.OpGet}}
 			if i < 2 {
 				c.kinds = []string{workload.OpUpdate, workload.OpDelete}
 			}
@@ -141,6 +142,8 @@ func (c *caller) run(t *testing.T, healed, stopped *atomic.Bool) {
 			op.Kind, op.User = workload.OpUpdate, workload.User{ID: c.user, Email: value + "@example.org"}
 		case op.Kind == workload.OpModify:
 			op.Kind, match = workload.OpUpdate, last.Tag
+		case op.Kind == workload.OpSpend:
+			op.Kind, op.Change = workload.OpUpdate, workload.MakeChange(rand.Uint64())
 		}
 
 		last = target.Send(c.Client, op, match, 0)

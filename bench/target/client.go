@@ -129,7 +129,7 @@ func newRequest(ctx context.Context, baseURL string, op workload.Operation, matc
 		content = u
 	case workload.OpUpdate:
 		method = http.MethodPut
-		content = partialUser{u.ID, u.Name, u.Email, u.Group, u.Attributes}
+		content = updateOf(op)
 	case workload.OpDelete:
 		method = http.MethodDelete
 		path += op.User.ID
@@ -146,6 +146,9 @@ func newRequest(ctx context.Context, baseURL string, op workload.Operation, matc
 		path = fmt.Sprintf("/api/user?offset=%d&limit=%d", offset, op.Limit)
 	default:
 		path += op.User.ID
+	}
+	if filter := workload.Filter(op.Change); filter != "" {
+		path += "?if=" + url.QueryEscape(filter)
 	}
 
 	body := ""

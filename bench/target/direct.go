@@ -67,11 +67,12 @@ func sendDirect(ctx context.Context, c *client.Client, s Sample) Sample {
 		user, err = c.Create(ctx, client.User{ID: u.ID, Name: u.Name, Email: u.Email, Group: u.Group,
 			Attributes: ToJSON(u).Attributes})
 	case workload.OpUpdate:
+		body := updateOf(s.Op)
 		patch := client.Patch{Name: unlessZero(u.Name), Email: unlessZero(u.Email), Group: unlessZero(u.Group),
-			Attributes: ToJSON(u).Attributes}
-		user, err = c.Update(ctx, u.ID, patch, conditions(s.Match)...)
+			Attributes: body.Attributes, Increment: body.Increment, Add: body.Add, Remove: body.Remove}
+		user, err = c.Update(ctx, u.ID, patch, conditions(s)...)
 	case workload.OpDelete:
-		err = c.Delete(ctx, u.ID, conditions(s.Match)...)
+		err = c.Delete(ctx, u.ID, conditions(s)...)
 	case workload.OpCount:
 		var count int
 		count, err = c.Count(ctx, client.Query{})
@@ -167,11 +168,14 @@ func withDirectError(s Sample, err error) Sample {
 	return s
 }
 
-func conditions(match string) []client.Precondition {
-	if match == "" {
-		return nil
+func conditions(s Sample) (all []client.Precondition) {
+	if s.Match != "" {
+		all = append(all, client.IfMatch(s.Match))
 	}
-	return []client.Precondition{client.IfMatch(match)}
+	if filter := workload.Filter(s.Op.Change); filter != "" {
+		all = append(all, client.If(filter))
+	}
+	return all
 }
 
 // unlessZero returns nil for the zero value, which marks a field that an update leaves unchanged.

@@ -34,6 +34,10 @@ type Sample struct {
 
 	NoEffect bool // the request failed, and package client promises that it had no effect
 
+	// Premature marks a write whose protocol may not be active. It may be refused, also with 503 after an attempt that
+	// got no response, so it does not count for the budget or as an outage.
+	Premature bool
+
 	Read      workload.User   // the user in the response
 	Items     []workload.User // the first users of a list, or the user that a lookup found
 	Taken     string          // the unique field for whose value a write was refused
@@ -57,10 +61,15 @@ var expectedStatuses = map[string][]int{
 	workload.OpCreate: {201, 409},
 	workload.OpGet:    {200, 404},
 	workload.OpUpdate: {200, 404, 412},
-	workload.OpDelete: {204, 404},
+	workload.OpDelete: {204, 404, 412},
 	workload.OpCount:  {200},
 	workload.OpList:   {200},
 	workload.OpLookup: {200},
+}
+
+// IsInvalid reports whether a status rejects a request as such, whatever is stored.
+func IsInvalid(status int) bool {
+	return status == http.StatusBadRequest || status == http.StatusUnprocessableEntity
 }
 
 // Response is the header and body of an HTTP response.

@@ -45,4 +45,22 @@ type partialUser struct {
 	Email      string          `json:"email,omitempty"`
 	Group      int64           `json:"group,omitzero"`
 	Attributes json.RawMessage `json:"attributes,omitzero"`
+
+	Increment map[string]any   `json:"increment,omitzero"`
+	Add       map[string][]any `json:"add,omitzero"`
+	Remove    map[string][]any `json:"remove,omitzero"`
+}
+
+// updateOf returns the body of an update.
+func updateOf(op workload.Operation) partialUser {
+	u, c := ToJSON(op.User), op.Change
+	body := partialUser{ID: u.ID, Name: u.Name, Email: u.Email, Group: u.Group, Attributes: u.Attributes}
+	if c.Credits != 0 {
+		body.Increment = map[string]any{workload.CreditsField: c.Credits}
+	}
+	if c.Add != "" {
+		body.Add = map[string][]any{workload.RolesField: {c.Add}}
+		body.Remove = map[string][]any{workload.RolesField: {c.Remove}}
+	}
+	return body
 }

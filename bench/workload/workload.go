@@ -24,6 +24,7 @@ const (
 	OpUpdate = "update"
 	OpModify = "modify" // read-modify-write: a get, then an update with If-Match
 	OpPatch  = "patch"  // concurrent updates of different attributes of one user; see Patches
+	OpSpend  = "spend"  // concurrent increments and conditional writes of one user; see Spenders
 	OpRace   = "race"   // concurrent writes and a lookup of one unique value; see Racers
 	OpLookup = "lookup" // a read by a unique value; see Sought
 	OpDelete = "delete"
@@ -40,6 +41,7 @@ type Operation struct {
 	Kind   string
 	Key    uint64 // the number of the user that the operation addresses; see MakeUser
 	User   User   // create: the complete user; update: the ID and the changed fields; get and delete: the ID
+	Change Change // update and delete
 	Offset uint64 // list: the position among all users, as a fraction of 2^64
 	Limit  uint64 // list: the page size
 }
@@ -61,6 +63,7 @@ type Workload struct {
 	Distinct bool // share no email with the users of other seeds; a mix with OpRace implies it
 	Options  bool // races expect emails that are unique per group, and usernames that ignore case
 	Arrays   bool // races are for all four UniqueFields
+	Outdated bool // the cluster may refuse a Change, because it may not have activated the protocol for it
 }
 
 // Prepare completes a workload. If no key distribution is set, it uses that of the mix. It also precomputes the Zipf
@@ -143,6 +146,9 @@ func toCreate(w Workload, u User, number uint64) User {
 	if Has(w.Mix, OpPatch) {
 		u.Attributes = MakeAttributes(number)
 	}
+	if Has(w.Mix, OpSpend) {
+		u = withCredits(u, number)
+	}
 	if w.Accounts {
 		return AsAccount(u)
 	}
@@ -190,8 +196,12 @@ var Mixes = map[string]Mix{
 	"attributes": {"all operations, with attributes", "uniform", []share{
 		{OpGet, 55}, {OpUpdate, 10}, {OpPatch, 10}, {OpCreate, 10}, {OpDelete, 8}, {OpCount, 3}, {OpList, 4},
 	}},
-	"unique": {"all operations, with attributes and races for unique values", "uniform", []share{
-		{OpGet, 45}, {OpRace, 10}, {OpUpdate, 10}, {OpPatch, 10}, {OpCreate, 10}, {OpDelete, 8}, {OpCount, 3}, {OpList, 4},
+	"credits": {"all operations, with attributes, increments and conditions", "uniform", []share{
+		{OpGet, 55}, {OpUpdate, 10}, {OpPatch, 5}, {OpSpend, 5}, {OpCreate, 10}, {OpDelete, 8}, {OpCount, 3}, {OpList, 4},
+	}},
+	"unique": {"all operations, with attributes, increments, conditions and races for unique values", "uniform", []share{
+		{OpGet, 45}, {OpRace, 10}, {OpUpdate, 10}, {OpPatch, 5}, {OpSpend, 5},
+		{OpCreate, 10}, {OpDelete, 8}, {OpCount, 3}, {OpList, 4},
 	}},
 	"a": {"YCSB A, half updates", "zipfian", []share{{OpGet, 50}, {OpUpdate, 50}}},
 	"b": {"YCSB B, mostly reads", "zipfian", []share{{OpGet, 95}, {OpUpdate, 5}}},

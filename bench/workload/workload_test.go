@@ -129,7 +129,7 @@ func TestOnlyMixesWithPatchesHaveAttributes(t *testing.T) {
 			created = created || first.User.Attributes+op.User.Attributes != ""
 			patched = patched || op.Kind == OpPatch
 		}
-		if want := name == "attributes" || name == "unique"; created != want || patched != want {
+		if want := name == "attributes" || name == "credits" || name == "unique"; created != want || patched != want {
 			t.Errorf("%s: creates attributes: %t, patches them: %t", name, created, patched)
 		}
 	}
