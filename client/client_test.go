@@ -58,7 +58,8 @@ func TestDirectURL(t *testing.T) {
 func TestDependencies(t *testing.T) {
 	allowed := []string{"tandem", "github.com/cespare/xxhash/v2",
 		"github.com/google/uuid", "github.com/vmihailenco/msgpack/v5", "github.com/vmihailenco/tagparser/v2",
-		"golang.org/x/sys", "golang.org/x/text", "golang.org/x/time", "github.com/alecthomas/participle/v2"}
+		"golang.org/x/sys", "golang.org/x/text", "golang.org/x/time", "github.com/alecthomas/participle/v2",
+		"github.com/cockroachdb/apd/v3"}
 
 	for _, system := range []string{"linux", "darwin", "windows"} {
 		list := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", ".")

@@ -32,7 +32,7 @@ func TestWritesKeepEveryFieldOfAUser(t *testing.T) {
 
 	for name, op := range map[string]Op{
 		"a create":  OpCreate(user),
-		"an update": OpUpdate(user.ID, fieldtest.Filled[Patch]("AttributeMap")),
+		"an update": OpUpdate(user.ID, fieldtest.Filled[Patch]("AttributeMap", "Increment", "Add", "Remove")),
 		"a replace": replace,
 	} {
 		if op.err != nil {

@@ -30,8 +30,8 @@ func TestFramesKeepEveryFieldOfAUser(t *testing.T) {
 				fieldtest.Check(t, layout.Name, got.Record, user)
 			case shape.Name == "records":
 				fieldtest.Check(t, layout.Name, got.Records[0], user)
-			case sent.Kind == Events, sent.Kind == SnapEvents: // events update no index
-				fieldtest.Check(t, layout.Name, got.Entries[0], entry, "Before", "Replaced")
+			case sent.Kind == Events, sent.Kind == SnapEvents: // events update no index, and answer no retry
+				fieldtest.Check(t, layout.Name, got.Entries[0], entry, "Before", "Replaced", "Edits")
 			default:
 				fieldtest.Check(t, layout.Name, got.Entries[0], entry)
 			}

@@ -17,7 +17,7 @@ import (
 func nest(n int) string { return strings.Repeat("\x91", n) + "\x90" }
 
 // written is the start of a write frame's body, up to but not including its preconditions.
-var written = "\x9e\x06\x01\x00\x00\xc4\x10" + strings.Repeat("\x01", 16) + "\x02\x00" + emptyRecord
+var written = "\xdc\x00\x10\x06\x01\x00\x00\xc4\x10" + strings.Repeat("\x01", 16) + "\x02\x00" + emptyRecord
 
 // emptyRecord is a record of version 5 that has only an id.
 const emptyRecord = "\x99\xa1a\xa0\xa0\x00\x00\x00\x00\x00\xa0"
@@ -144,7 +144,7 @@ func TestHostileBodies(t *testing.T) {
 			"byte 3: field at: expected at most 9223372036854775807"},
 		"start text": {"\x9b\x15\x00\xa0\x05\x00\x00\x90\x90\x00\x00\xc2",
 			"byte 3: field start: expected an integer, found 0xa0"},
-		"odd history": {"\x9b\x14\x00\x01\x01\x01\x91\x01\x90\x90\x90\x00\xce\x00\x00\x00\x00",
+		"odd history": {"\x9c\x14\x00\x01\x01\x01\x91\x01\x90\x90\x90\x00\x90\xce\x00\x00\x00\x00",
 			"byte 6: field history: expected pairs of epoch and lsn, found 1 elements"},
 		"raft text": {"\x94\x17\x00\xa1a\xce\x00\x00\x00\x00",
 			"byte 3: field data: expected a byte string, found 0xa1"},
@@ -170,28 +170,30 @@ func TestHostileBodies(t *testing.T) {
 			"byte 5: field more: expected a boolean, found 0xc0"},
 		"more a number": {"\x99\x0b\x01\x02\x05\x01\x90\x00\x00\xce\x00\x00\x00\x00",
 			"byte 5: field more: expected a boolean, found 0x01"},
-		"match nil": {written + "\xc0\x90\x00\x90\x00\xce\x00\x00\x00\x00",
+		"match nil": {written + "\xc0\x90\x00\x90\x00\x90\x90\xce\x00\x00\x00\x00",
 			"field match: expected an array, found 0xc0"},
-		"match of no kind": {written + "\x91\x00\x90\x00\x90\x00\xce\x00\x00\x00\x00",
+		"match of no kind": {written + "\x91\x00\x90\x00\x90\x00\x90\x90\xce\x00\x00\x00\x00",
 			"field match: kind: expected 1 or 2, found 0"},
-		"match of kind 3": {written + "\x91\x03\x90\x00\x90\x00\xce\x00\x00\x00\x00",
+		"match of kind 3": {written + "\x91\x03\x90\x00\x90\x00\x90\x90\xce\x00\x00\x00\x00",
 			"field match: kind: expected 1 or 2, found 3"},
-		"match of kind 257": {written + "\x91\xcd\x01\x01\x90\x00\x90\x00\xce\x00\x00\x00\x00",
+		"match of kind 257": {written + "\x91\xcd\x01\x01\x90\x00\x90\x00\x90\x90\xce\x00\x00\x00\x00",
 			"field match: kind: expected at most 255, found 257"},
-		"match of old": {written + "\x92\x01\x02\x90\x00\x90\x00\xce\x00\x00\x00\x00",
+		"match of old": {written + "\x92\x01\x02\x90\x00\x90\x00\x90\x90\xce\x00\x00\x00\x00",
 			"field match: expected nothing after kind 1 and pairs of epoch and lsn after kind 2, found kind 1 and " +
 				"1 elements"},
-		"match any and more": {written + "\x93\x01\x01\x02\x90\x00\x90\x00\xce\x00\x00\x00\x00",
+		"match any and more": {written + "\x93\x01\x01\x02\x90\x00\x90\x00\x90\x90\xce\x00\x00\x00\x00",
 			"field match: expected nothing after kind 1"},
-		"unless odd": {written + "\x90\x92\x02\x01\x00\x90\x00\xce\x00\x00\x00\x00",
+		"unless odd": {written + "\x90\x92\x02\x01\x00\x90\x00\x90\x90\xce\x00\x00\x00\x00",
 			"field unless: expected nothing after kind 1 and pairs of epoch and lsn after kind 2, found kind 2 and " +
 				"1 elements"},
-		"unless below zero": {written + "\x90\x93\x02\x01\xff\x00\x90\x00\xce\x00\x00\x00\x00",
+		"unless below zero": {written + "\x90\x93\x02\x01\xff\x00\x90\x00\x90\x90\xce\x00\x00\x00\x00",
 			"field unless: expected an unsigned integer, found 0xff"},
 		"unless too many": {written + "\x90\xdc\x00\x23\x02" + strings.Repeat("\x01", 34) +
-			"\x00\x90\x00\xce\x00\x00\x00\x00", "field unless: expected 0 to 33 elements, found 35"},
-		"write without unless": {strings.Replace(written, "\x9e", "\x9d", 1) + "\x90\x00\x90\x00\xce\x00\x00\x00\x00",
-			"byte 0: expected 14 elements for kind 6, found 13"},
+			"\x00\x90\x00\x90\x90\xce\x00\x00\x00\x00", "field unless: expected 0 to 33 elements, found 35"},
+		"write without unless": {strings.Replace(written, "\x10", "\x0f", 1) + "\x90\x00\x90\x00\x90\x90\xce\x00\x00\x00\x00",
+			"byte 0: expected 16 elements for kind 6, found 15"},
+		"edit of op 3": {written + "\x90\x90\x00\x90\x00\x90\x93\x03\xa0\xa0\xce\x00\x00\x00\x00",
+			"field edits: op: expected at most 2, found 3"},
 		"too many shards": {"\x94\x08\x01\xdc\x10\x01" + strings.Repeat("\x00", 4097+1),
 			"byte 3: field shards: expected 0 to 4096 elements, found 4097"},
 		"last entries of three": {"\x9b\x15\x00\x05\x05\x00\x00\x90\x93\x01\x02\x03\x00\x00\xc2",
@@ -245,17 +247,17 @@ func TestHostileListsOfNodes(t *testing.T) {
 
 // TestHostileWitnessFrames is TestHostileBodies for the frames witness, fetch and suffix.
 func TestHostileWitnessFrames(t *testing.T) {
-	const clockAndCRC = "\x00\xce\x00\x00\x00\x00"
-	witness := func(end string) string { return "\x9d\x1e\x00\x01\x05\x03\x04\x02" + end + "\x90\x90" + clockAndCRC }
-	suffix := func(end string) string { return "\x9f\x20\x00\x01\x07" + end + "\x90\x90" + clockAndCRC }
+	const lastFields = "\x00\x90\xce\x00\x00\x00\x00"
+	witness := func(end string) string { return "\x9e\x1e\x00\x01\x05\x03\x04\x02" + end + "\x90\x90" + lastFields }
+	suffix := func(end string) string { return "\xdc\x00\x10\x20\x00\x01\x07" + end + "\x90\x90" + lastFields }
 	withEntry := func(befores, replaced string) string {
-		return "\x9d\x1e\x00\x01\x05\x03\x04\x02\xc2\x94\xc4\x10" + strings.Repeat("r", 16) +
-			"\x03" + emptyRecord + "\x00" + befores + replaced + clockAndCRC
+		return "\x9e\x1e\x00\x01\x05\x03\x04\x02\xc2\x94\xc4\x10" + strings.Repeat("r", 16) +
+			"\x03" + emptyRecord + "\x00" + befores + replaced + lastFields
 	}
 	ones := func(n int) string { return "\xdc" + string([]byte{byte(n >> 8), byte(n)}) + strings.Repeat("\x01", n) }
 
 	for _, c := range []struct{ body, want string }{
-		{"\x9c" + witness("\xc2")[1:], "expected 13 elements for kind 30, found 12"},
+		{"\x9d" + witness("\xc2")[1:], "expected 14 elements for kind 30, found 13"},
 		{withEntry("\x90", "\x92\x01\xa0"), "field replaced: entry: expected at most 0, found 1"},
 		{withEntry("\x90", "\x92\x00\x05"), "field replaced: values: expected a string"},
 		{withEntry("\x90", "\x91\x00"), "field replaced: expected pairs of entry and values"},
@@ -289,7 +291,7 @@ func TestHostileRecords(t *testing.T) {
 		"\x99" + start + "\x00\xc0\xa0": "field record: updated: expected an integer, found 0xc0",
 		"\x99" + start + "\x00\x00\xc0": "field record: attributes: expected a string, found 0xc0",
 	} {
-		body := strings.TrimSuffix(written, emptyRecord) + record + "\x90\x90\x00\x90\x00\xce\x00\x00\x00\x00"
+		body := strings.TrimSuffix(written, emptyRecord) + record + "\x90\x90\x00\x90\x00\x90\x90\xce\x00\x00\x00\x00"
 		if _, err := decoded([]byte(body)); !errors.Is(err, ErrFrame) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want ErrFrame with %q", err, want)
 		}

@@ -57,7 +57,8 @@ func samples() []*Message {
 		{Kind: Write, ID: 4, Shard: 1, Earliest: 1 << 49, Deadline: 1 << 50,
 			Request: shard.RequestID{1, 2, 15: 9}, Op: shard.Update,
 			Fields: shard.HasName | shard.HasGroup, Record: r, Match: shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{Epoch: 1, LSN: 2}, {Epoch: 3, LSN: 4}}},
-			Unless: shard.Condition{Kind: shard.AnyVersion}},
+			Unless: shard.Condition{Kind: shard.AnyVersion}, If: []shard.Term{{Field: `"k"`, Op: 4, Value: "0", Then: 1}},
+			Edits: []shard.Edit{{Op: shard.Add, Path: `"l"`, Value: "[1]"}}},
 		{Kind: Outcome, ID: 4, Result: shard.Updated, Touched: 2, Record: r, Times: []uint64{900, 0, 1 << 20, 70}},
 		{Kind: Count, ID: 5, Survey: 300, Set: []uint64{0, 7, 23}},
 		{Kind: Counts, ID: 5, Counts: []ShardCount{{0, 12}, {7, 1 << 33}}},
@@ -134,6 +135,9 @@ func sentBy(version uint64, m Message) *Message {
 		if m.Kind != Welcome && m.Kind != Pong {
 			m.Clock = 0
 		}
+	}
+	if version < capability.EditFrames {
+		m.If, m.Edits = nil, nil
 	}
 	if version < capability.Surveys {
 		m.Survey, m.Urged = 0, false

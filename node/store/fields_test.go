@@ -46,5 +46,5 @@ func TestStoredEventKeepsEveryField(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fieldtest.Check(t, "a stored event", got[0], entry, "Request", "Before", "Replaced") // the feed needs none of these
+	fieldtest.Check(t, "a stored event", got[0], entry, "Request", "Before", "Replaced", "Edits") // the feed needs none of these
 }

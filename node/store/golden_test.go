@@ -211,7 +211,7 @@ func TestHeadersOfOtherVersionsAreRejected(t *testing.T) {
 	versions := map[string]byte{
 		"zero":    0,
 		"older":   partHeaderVersion - 1,
-		"newer":   replacedHeaderVersion + 1,
+		"newer":   editedHeaderVersion + 1,
 		"highest": 255,
 	}
 	for name, version := range versions {

@@ -11,7 +11,7 @@ import (
 // filledWrite returns a write that carries every field of the filled user.
 func filledWrite(op shard.Op, fields uint8, stored shard.Record) Event {
 	user := fieldtest.Filled[shard.Record]()
-	change := fieldtest.Filled[shard.Change]("Match", "Unless", "Revision", "Tokens")
+	change := fieldtest.Filled[shard.Change]("Match", "Unless", "If", "Edits", "Revision", "Tokens")
 	change.Op, change.Fields = op, fields
 
 	e := asked(1, change, stored)

@@ -12,7 +12,7 @@ import (
 // wallStart is the wall time at which the nodes' clocks show 0, in ms since 1970.
 const wallStart = 1_790_000_000_000
 
-func (w *simWorld) hasAttributes() bool { return w.options.has(withAttributes) }
+func (w *simWorld) hasAttributes() bool { return w.options.has(withAttributes | withEdits) }
 
 // drawAttributes extends a client's write. It uses no randomness: count selects the variation. Each client patches keys
 // of its own, so that a lost patch shows, and removes those of the next client.
@@ -64,6 +64,7 @@ func afterChange(c *shard.Change, u shard.Record) shard.Record {
 	if c.Attributes != "" {
 		u.Attributes = encodeObject(mergePatch(decodeJSON(u.Attributes), decodeJSON(c.Attributes)))
 	}
+	u.Attributes, _ = afterEdits(c.Edits, u.Attributes)
 	return contentOf(u)
 }
 

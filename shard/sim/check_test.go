@@ -228,6 +228,7 @@ func (w *simWorld) verifyWrites(s int, states []map[string]shard.Record, byReque
 // lowest LSN that is consistent with the response; later requests must observe at least that LSN.
 func (w *simWorld) checkResponse(op *simOp, states []map[string]shard.Record,
 	byRequest map[shard.RequestID]uint64) uint64 {
+	w.countEdits(op)
 	at := op.reply.Record.LSN
 	if op.kind == opWrite && !shard.IsRejection(op.reply.Result) {
 		if byRequest[op.change.Request] != at || at == 0 || at >= uint64(len(states)) {
@@ -273,5 +274,5 @@ func (w *simWorld) matchesState(op *simOp, state map[string]shard.Record) bool {
 	}
 	result := outcome(&op.change, current)
 	storesUser := result == shard.Created || result == shard.Updated
-	return result == op.reply.Result || storesUser && isViolation(op.reply.Result)
+	return result == op.reply.Result || storesUser && isViolation(op.reply.Result) && !blamesEdit(&op.reply)
 }

@@ -47,7 +47,8 @@ func (w *simWorld) recordVersion(op *simOp) {
 // mayMeet reports whether state s may satisfy a write's preconditions, and whether it certainly does. The two results
 // differ after a write that got no response, because the user's version is then unknown.
 func mayMeet(c *shard.Change, s modelState) (may, surely bool) {
-	may, surely = true, true
+	may = !s.exists || filterHolds(c, s.content)
+	surely = may
 	for i, cond := range []shard.Condition{c.Match, c.Unless} {
 		if cond.Kind == 0 {
 			continue
@@ -86,6 +87,10 @@ func outcome(c *shard.Change, current shard.Record) shard.Result {
 		return shard.Exists
 	case c.Op != shard.Create && c.Op != shard.Replace && !exists:
 		return shard.Missing
+	case !filterHolds(c, current):
+		return shard.Mismatch
+	case !editsSuit(c, current):
+		return shard.WrongType
 	case c.Op == shard.Delete:
 		return shard.Deleted
 	case len(next.Name)+len(next.Email) > shard.MaxText:

@@ -55,6 +55,8 @@ func stepModel(state, input, _ any) (bool, any) {
 		return !surely, s
 	case !may:
 		return a.open, s
+	case able && !editsSuit(&a.change, s.content):
+		return a.open || a.result == shard.WrongType, s
 	case a.open && able: // assume that it took effect; if it never did, the checker can order it last
 		return true, done
 	case a.open:

@@ -17,7 +17,11 @@ func (w *simWorld) repeat(op *simOp) {
 		}
 		op.former, op.kind, op.shard, op.change = former, opWrite, former.shard, former.change
 		op.floor, op.expiry = w.acked[op.shard], former.expiry // it has the same stamp
-		if len(w.ops)%2 == 0 {
+		switch {
+		case len(w.ops)%2 != 0:
+		case op.change.Edits != nil:
+			op.change.Edits = op.change.Edits[1:]
+		default:
 			op.change.Op, op.change.Fields = shard.Update, shard.HasName
 			op.change.Name += "!"
 		}
@@ -31,7 +35,7 @@ func (w *simWorld) checkRepeats() (same, others int) {
 	for _, op := range w.ops {
 		switch {
 		case op.former == nil || op.respondedAt == 0 || w.writtenOff[op.shard] == staleTakeover:
-		case op.change.Name != op.former.change.Name:
+		case op.change.Name != op.former.change.Name, len(op.change.Edits) != len(op.former.change.Edits):
 			if others++; op.reply.Result != shard.Reused {
 				w.fail("a different write that reused the request id of %+v got %+v, want result Reused", op.former.change, op.reply)
 			}
@@ -49,7 +53,7 @@ func (w *simWorld) checkRepeats() (same, others int) {
 func TestSimRepeats(t *testing.T) {
 	same, others := 0, 0
 	for seed := range uint64(60) {
-		w := newSim(run{[]options{product, withAttributes}[seed/2%2], seed}, nil, -1)
+		w := newSim(run{[]options{product, withAttributes, withEdits}[seed/2%3], seed}, nil, -1)
 		w.repeats = true
 		w.run()
 		a, b := w.checkRepeats()

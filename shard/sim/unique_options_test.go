@@ -70,11 +70,11 @@ func (w *simWorld) checkProtection(before, after []shard.Constraint) {
 	}
 }
 
-// writtenValues returns the values that a write may have given its user under a constraint. With groups, an update can
+// writtenValues returns the values that a write may have given its user under a constraint. With groups or edits, an update can
 // gain a value of which it has only a part.
 func writtenValues(t simTimeline, op *simOp, name string) (values []string) {
 	c := &op.change
-	if c.Op != shard.Update || !shard.HasOption(name, shard.PerGroup) {
+	if c.Op != shard.Update || c.Edits == nil && !shard.HasOption(name, shard.PerGroup) {
 		return valuesOf(name, shard.Record{Email: c.Email, Group: c.Group, Attributes: c.Attributes})
 	}
 

@@ -124,8 +124,9 @@ func (w *simWorld) rollUpgrade() {
 	w.after(50*ms, func() { w.when(w.healthy, w.rollUpgrade) })
 }
 
-// askTooEarly occasionally asks a node for an erasure that its protocol version lacks. The node must refuse it itself.
-// If it has once known the newer version, that refusal must not be final, even after it has lost its data (rule R66).
+// askTooEarly occasionally asks a node for an erasure or an edit, which its protocol version lacks. The node must refuse
+// it itself. If it has once known the newer version, that refusal must not be final, even after it has lost its data
+// (rule R66).
 func (w *simWorld) askTooEarly(n *simNode) {
 	isActive := n.service.State.Version >= capability.Erasures
 	n.knewErasures = n.knewErasures || isActive
@@ -134,8 +135,10 @@ func (w *simWorld) askTooEarly(n *simNode) {
 	}
 
 	s := w.rng.IntN(w.plan.layout.Shards)
+	change := []shard.Change{{Op: shard.EraseUser, ID: "erased"},
+		{Op: shard.Update, ID: "edited", Edits: []shard.Edit{{Path: `"n"`, Value: "1"}}}}[w.now/ms%2]
 	var refusal shard.Refusal
-	w.step(n, &replica.Event{Kind: replica.WriteAsked, Shard: s, Change: shard.Change{Op: shard.EraseUser, ID: "erased"},
+	w.step(n, &replica.Event{Kind: replica.WriteAsked, Shard: s, Change: change,
 		Deadline: w.reading(n) + latencyBudget, Lookup: replica.Lookup{Began: w.clock(n)},
 		Caller: &simCallback{receive: func(r shard.Reply) { refusal = r.Refusal }}})
 
@@ -147,14 +150,15 @@ func (w *simWorld) askTooEarly(n *simNode) {
 	}
 }
 
-// checkActivation checks that a replica does nothing but refuse an erasure until erasures are active (rule R66).
+// checkActivation checks that a replica does nothing but refuse an erasure or an edit until they are active (rule R66).
 func (w *simWorld) checkActivation(n *simNode, e *replica.Event, out []replica.Effect) {
-	if e.Change.Op != shard.EraseUser || e.Features.Erasures {
+	isEarly := e.Change.Op == shard.EraseUser && !e.Features.Erasures || e.Change.Edits != nil && !e.Features.Edits
+	if !isEarly {
 		return
 	}
 
 	refuses := func(fx replica.Effect) bool { return fx.Caller == e.Caller && fx.Reply.Refusal != 0 }
 	if !slices.ContainsFunc(out, refuses) {
-		w.fail("R66: node %d accepts or relays an erasure before its activation", n.number)
+		w.fail("R66: node %d accepts or relays %+v before its activation", n.number, e.Change)
 	}
 }
