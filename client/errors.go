@@ -91,7 +91,7 @@ func invalidFields(bad ...api.FieldError) error {
 
 	var details []string
 	for _, f := range bad {
-		details = append(details, f.Field+": "+f.Detail)
+		details = append(details, strings.TrimPrefix(f.Field+": "+f.Detail, ": "))
 	}
 
 	return Error{Class: ErrInvalid, Field: bad[0].Field, Detail: strings.Join(details, "; ")}

@@ -222,11 +222,11 @@ func require(op *Op, condition Precondition) (bad []api.FieldError) {
 		op.ifMatch = condition.ifMatch
 		op.tags, err = api.ParseTags(op.ifMatch, false)
 		if err != nil || len(op.tags.Tags) > 1 {
-			detail := fmt.Sprintf("expected the ETag of a user, with its quotes, found %.80q", op.ifMatch)
-			return []api.FieldError{{Field: "IfMatch", Detail: detail}}
+			detail := fmt.Sprintf("IfMatch: expected the ETag of a user, with its quotes, found %.80q", op.ifMatch)
+			return []api.FieldError{{Detail: detail}}
 		}
 	case !condition.isFilter:
-		return []api.FieldError{{Field: "IfMatch", Detail: "expected at most one precondition on the ETag"}}
+		return []api.FieldError{{Detail: "expected at most one precondition on the ETag"}}
 	case op.filter != "":
 		return []api.FieldError{{Field: api.ConditionParameter, Detail: "expected at most one; join the filters with AND"}}
 	case op.kind == shard.Replace:
@@ -235,7 +235,7 @@ func require(op *Op, condition Precondition) (bad []api.FieldError) {
 		return []api.FieldError{{Field: api.ConditionParameter, Detail: condition.err.Error()}}
 	default:
 		op.filter = condition.filter
-		op.terms, bad = api.ParseCondition(op.filter, false)
+		op.terms, bad = api.ParseCondition(&api.LastCondition{}, op.filter, false)
 	}
 
 	return bad

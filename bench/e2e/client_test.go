@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -63,7 +64,8 @@ func idsOf(users iter.Seq2[client.User, error]) (ids []string, err error) {
 func TestClient(t *testing.T) {
 	t.Parallel()
 	cases := map[string]func(*testing.T, *client.Client){"life of a user": clientLifeOfAUser, "replace": clientReplaces,
-		"invalid input": clientRejectsInvalidInput, "batch": clientBatches, "queries": clientQueries,
+		"increments and conditions": clientComputes,
+		"invalid input":             clientRejectsInvalidInput, "batch": clientBatches, "queries": clientQueries,
 		"ended context": clientHonoursItsContext, "many": clientGetsMany, "map": clientPatchesWithAMap,
 		"arrays": clientLooksIntoArrays}
 
@@ -122,6 +124,34 @@ func clientReplaces(t *testing.T, c *client.Client) {
 	if err != nil || got.Name != "New" || got.Attributes != nil || got.ETag != etag || got.Created != user.Created {
 		t.Errorf("got %+v, %v", got, err)
 	}
+}
+
+func clientComputes(t *testing.T, c *client.Client) {
+	ctx := t.Context()
+	user, err := c.Create(ctx, client.User{Attributes: []byte(`{"credits":7,"roles":["trial"],"plan":"a*"}`)})
+	succeed(t, err)
+
+	spend := client.Patch{Increment: map[string]any{"attributes.credits": -5, "attributes.spent": json.Number("0.50")},
+		Add: map[string][]any{"attributes.roles": {"editor"}, "attributes.none": nil}, Remove: map[string][]any{"attributes.roles": {"trial"}}}
+	isCovered := client.If("attributes.credits >= ? AND attributes.plan = ?", 5, "a*")
+	got, err := c.Update(ctx, user.ID, spend, isCovered, client.IfMatch(user.ETag))
+	if want := `{"credits":2,"roles":["editor"],"plan":"a*","spent":0.50,"none":[]}`; string(got.Attributes) != want {
+		t.Errorf("got %s, %v; want %s", got.Attributes, err, want)
+	}
+
+	wantClass(t, errOf(c.Update(ctx, user.ID, spend, isCovered)), client.ErrPreconditionFailed, "")
+	wantClass(t, errOf(c.Batch(ctx, client.OpDelete(user.ID, isCovered))), client.ErrPreconditionFailed, "")
+	wantClass(t, c.Delete(ctx, user.ID, isCovered), client.ErrPreconditionFailed, "")
+	wantClass(t, c.Delete(ctx, "nobody", isCovered), client.ErrNotFound, "")
+	wantClass(t, c.Delete(ctx, user.ID, client.If("")), client.ErrInvalid, "if")
+	wantClass(t, c.Delete(ctx, user.ID, client.If("group = ?")), client.ErrInvalid, "if")
+	wantClass(t, c.Delete(ctx, user.ID, isCovered, client.If("group = 0")), client.ErrInvalid, "if")
+	wantClass(t, errOf(c.Replace(ctx, user, isCovered)), client.ErrInvalid, "if")
+	wrongType := client.Patch{Increment: map[string]any{"attributes.plan": 1}}
+	wantClass(t, errOf(c.Update(ctx, user.ID, wrongType)), client.ErrInvalid, "attributes.plan")
+
+	succeed(t, errOf(c.Batch(ctx, client.OpUpdate(user.ID, spend))))
+	succeed(t, c.Delete(ctx, user.ID, client.If("attributes.credits = -3")))
 }
 
 func clientRejectsInvalidInput(t *testing.T, c *client.Client) {

@@ -99,7 +99,7 @@ func Patch(p Pair, current *api.User) (update []byte, filter string, ok bool) {
 		}
 	}
 	filter = strings.Join(conditions, " AND ")
-	_, bad := api.ParseCondition(filter, false) // it may exceed the limits
+	_, bad := api.ParseCondition(&api.LastCondition{}, filter, false) // it may exceed the limits
 
 	return []byte(patch), filter, len(bad) == 0
 }

@@ -92,5 +92,6 @@ func TestInvalidConditionsAreRefused(t *testing.T) {
 	r.Must(400, "POST", "/api/user?if=group%3D1", put("b"))
 	r.Must(400, "DELETE", where("a", "group=1")+"&if=group%3D2", "")
 	r.Must(412, "DELETE", where("a", doubtful)+"&strict=false", "")
+	r.Must(400, "DELETE", where("a", doubtful), "") // although the connection has just compiled it
 	r.mustHave("a", "")
 }

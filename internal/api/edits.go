@@ -74,11 +74,22 @@ func ParseEdits(op shard.Op, e *Edits, bad []FieldError) (edits []shard.Edit, _ 
 // ConditionParameter is the query parameter with the filter that a user must match for a write to take effect.
 const ConditionParameter = "if"
 
+// LastCondition is the filter that ParseCondition has compiled last. A connection or a batch usually repeats one, and
+// compiling it costs as much as the rest of a write in the gateway.
+type LastCondition struct {
+	filter  string
+	lenient bool
+	terms   []search.Term // read-only, because writes share them
+}
+
 // ParseCondition compiles the filter of a write, or says why it is invalid. As in a query, a doubtful one is invalid
 // unless it is lenient. A blank one always is, because an unset variable must not make a write unconditional.
-func ParseCondition(filter string, lenient bool) ([]search.Term, []FieldError) {
+func ParseCondition(last *LastCondition, filter string, lenient bool) ([]search.Term, []FieldError) {
 	if strings.TrimSpace(filter) == "" {
 		return nil, []FieldError{{ConditionParameter, "expected a condition; leave it out to write without one"}}
+	}
+	if filter == last.filter && lenient == last.lenient {
+		return last.terms, nil
 	}
 
 	branches, err := parseBranches(filter)
@@ -91,6 +102,7 @@ func ParseCondition(filter string, lenient bool) ([]search.Term, []FieldError) {
 	if warning, _ := filterWarning(branches, filter); warning.Detail != "" && !lenient {
 		return nil, []FieldError{{ConditionParameter, warning.Detail}}
 	}
+	*last = LastCondition{filter: filter, lenient: lenient, terms: resolveJumps(branches)}
 
-	return resolveJumps(branches), nil
+	return last.terms, nil
 }

@@ -18,6 +18,8 @@ const maxDimensions = 6
 var (
 	arrayBounds  = regexp.MustCompile(`^(\[-?\d+:-?\d+\])+=`) // of an array that does not start at index 1
 	arrayElement = regexp.MustCompile(`(?s)"([^"\\]|\\.)*"|[^{},"\\\s\v]+`)
+	jsonElement  = regexp.MustCompile(`"([^"\\]|\\.)*"|null`)
+	toBraces     = strings.NewReplacer("[", "{", "]", "}")
 
 	errNoArray = errors.New(`expected an array as in JSON or as PostgreSQL writes it, such as ["a","b c"] or {a,"b c"}`)
 )
@@ -39,12 +41,6 @@ func parseArray(text string) (jsontext.Value, error) {
 		return nil, errNoArray
 	}
 
-	// pgtype trusts its input, and would also find elements in {"a":1}, in {a,,b} or in a sentence in braces.
-	blanks := slices.Repeat([]string{"_"}, len(array.Elements))
-	if arrayElement.ReplaceAllString(text, "_") != nest(blanks, array.Dims, "{", "}") {
-		return nil, errNoArray
-	}
-
 	elements := make([]string, len(array.Elements))
 	for i, element := range array.Elements {
 		elements[i] = "null"
@@ -52,19 +48,21 @@ func parseArray(text string) (jsontext.Value, error) {
 			elements[i] = string(members.Quote(element.String))
 		}
 	}
-
-	return jsontext.Value(nest(elements, array.Dims, "[", "]")), nil
-}
-
-// nest writes the elements of an array with commas, and with a pair of brackets for each row of each dimension.
-func nest(elements []string, dimensions []pgtype.ArrayDimension, left, right string) string {
-	for i := len(dimensions) - 1; i > 0; i-- {
+	for i := len(array.Dims) - 1; i > 0; i-- {
 		var rows []string
-		for row := range slices.Chunk(elements, int(dimensions[i].Length)) {
-			rows = append(rows, left+strings.Join(row, ",")+right)
+		for row := range slices.Chunk(elements, int(array.Dims[i].Length)) {
+			rows = append(rows, "["+strings.Join(row, ",")+"]")
 		}
 		elements = rows
 	}
+	converted := "[" + strings.Join(elements, ",") + "]"
 
-	return left + strings.Join(elements, ",") + right
+	// pgtype trusts its input, and would also find elements in {"a":1}, in {a,,b} or in a sentence in braces. So the
+	// result must have the shape of the text.
+	shape := toBraces.Replace(jsonElement.ReplaceAllString(converted, "_"))
+	if arrayElement.ReplaceAllString(text, "_") != shape {
+		return nil, errNoArray
+	}
+
+	return jsontext.Value(converted), nil
 }
