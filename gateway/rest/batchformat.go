@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"tandem/internal/api"
@@ -73,6 +74,9 @@ func parseLine(text []byte, parsed *lineJSON) (writeKind, *response) {
 
 		if semantic, ok := errors.AsType[*json.SemanticError](err); ok && semantic.Err != nil {
 			err = semantic.Err // the outer error would show the client our Go type names
+			if name := semantic.JSONPointer.LastToken(); slices.Contains(shard.EditNames, name) {
+				err = errors.New(name + " belongs inside user")
+			}
 		}
 
 		detail := `malformed line, expected {"op": "create", "user": {…}}: ` + err.Error() + quotingAdvice(text)
@@ -94,8 +98,9 @@ func parseLineUser(decoder *api.UserDecoder, parsed *lineJSON, w *userWrite) (la
 	if w.kind.op == shard.Delete && present&^api.HasID != 0 {
 		badFields = append(badFields, api.FieldError{Field: "user", Detail: "a delete takes only the id"})
 	}
-	if parsed.If != nil && w.kind.op != shard.Update && w.kind.op != shard.Delete {
-		badFields = append(badFields, api.FieldError{Field: "if", Detail: "only update and delete take a filter"})
+	takesFilter := w.kind.op == shard.Update || w.kind.op == shard.Delete
+	if parsed.If != nil && (!takesFilter || parsed.If.Kind() != '"') {
+		badFields = append(badFields, api.FieldError{Field: "if", Detail: "expected a string, in an update or a delete"})
 	}
 	w.user = user
 	w.edits, badFields = api.ParseEdits(w.kind.op, decoder.Edits, badFields)

@@ -87,11 +87,26 @@ func TestInvalidConditionsAreRefused(t *testing.T) {
 		}
 		r.mustLine(400, `{"op":"delete","user":{"id":"a"},"if":"`+filter+`"}`, "if")
 	}
-	r.mustLine(400, `{"op":"delete","user":{"id":"a"},"if":null}`, "if")
+	r.mustLine(422, `{"op":"delete","user":{"id":"a"},"if":null}`, "if")
 	r.mustLine(422, `{"op":"replace","user":`+put("a")+`,"if":"group=1"}`, "if")
 	r.Must(400, "POST", "/api/user?if=group%3D1", put("b"))
 	r.Must(400, "DELETE", where("a", "group=1")+"&if=group%3D2", "")
 	r.Must(412, "DELETE", where("a", doubtful)+"&strict=false", "")
 	r.Must(400, "DELETE", where("a", doubtful), "") // although the connection has just compiled it
 	r.mustHave("a", "")
+}
+
+func TestAMisplacedOperationGetsAdvice(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+	for _, body := range []string{`{"$inc":{"credits":1}}`, `{"decrement":{"attributes.credits":1}}`, `{"if":"group=1"}`} {
+		if got := r.Must(422, "PATCH", "/api/user/a", body).Body; !strings.Contains(got, "computes with increment") {
+			t.Errorf("%s: got %s, want advice to use increment", body, got)
+		}
+	}
+
+	got := r.mustLine(400, `{"op":"update","user":{"id":"a"},"increment":{"attributes.credits":1}}`).Problem.Detail
+	if !strings.Contains(got, "increment belongs inside user") {
+		t.Errorf("got %q, want the right place", got)
+	}
 }

@@ -110,6 +110,8 @@ func DecodeUser(d *UserDecoder, body []byte, required uint8) (
 		switch {
 		case present&bit != 0, member != nil:
 			detail = "repeated field"
+		case bit == 0 && d.Edits != nil && foreignOperation.Match(name):
+			detail = foreignOperationDetail
 		case bit == 0:
 			detail = "unknown field; the application's own data belongs in attributes"
 		case bit == hasMeta: // ignored, so that a client can send back a user as it has read it

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json/jsontext"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"tandem/shard"
@@ -16,6 +17,13 @@ type Edits struct {
 	Add       jsontext.Value `json:"add,omitzero"`
 	Remove    jsontext.Value `json:"remove,omitzero"`
 }
+
+// foreignOperation matches what other stores call an operation or a condition. The usual advice for an unknown field,
+// to move it into the attributes, would overwrite a value or make a write unconditional.
+var foreignOperation = regexp.MustCompile(`(?i)^(\$.*|if|where|condition|(inc|dec)r?(ement)?|append|push|pull)$`)
+
+const foreignOperationDetail = `unknown field; an update computes with increment, add and remove, as in ` +
+	`"increment":{"attributes.credits":-5}. A condition goes into the parameter if, or beside user in a batch`
 
 // editsMember returns the member of e with a name, or nil if it has none or e is nil.
 func editsMember(e *Edits, name []byte) *jsontext.Value {
