@@ -37,13 +37,19 @@ func parseOperand(text, example string) (operand, error) {
 	}
 
 	if parts := assignment.FindStringSubmatch(text); parts != nil {
+		if strings.HasSuffix(parts[1], "+") || strings.HasSuffix(parts[1], "-") { // += or -= would create a key
+			return operand{}, fmt.Errorf("expected a plain =, as in %s, found %.80q; "+
+				"a key that ends in + or - needs double quotes", example, text)
+		}
+
 		_, bad := api.ParseFields(parts[1])
 		if columns := api.ColumnsOf(parts[1]); len(bad) == 0 && len(columns) == 1 && len(columns[0].Keys) > 0 {
 			return operand{columns[0].Name, jsontext.Value(parts[2])}, nil
 		}
 	}
 
-	return operand{}, fmt.Errorf("expected an attribute and a value, as in %s, found %.80q", example, text)
+	return operand{}, fmt.Errorf(`expected a path that begins with "attributes." and a value, as in %s, found %.80q`,
+		example, text)
 }
 
 func parseAmount(text string) (amount, error) {

@@ -51,13 +51,13 @@ func TestOperationsAndConditionOfOneUser(t *testing.T) {
 	r.applyLines(t, replaceLine("ada", `{"credits":7,"roles":["trial",1]}`, "null"))
 	spend := []string{"user", "update", "ada", "--if", "attributes.credits>=5", "--increment", "attributes.credits=-5"}
 
-	r.run(t, 0, "", append(spend, `--increment=attributes."a=b".c=+0.1`, "--remove=attributes.roles=trial",
+	r.run(t, 0, "", append(spend, `--increment=attributes."a=b"."c-"=+0.1`, "--remove=attributes.roles=trial",
 		"--remove=attributes.roles=1", "--add=attributes.roles=a,b=c", `--add=attributes.roles="1"`)...)
 	r.run(t, exitConflict, "", spend...)
 	r.run(t, exitConflict, "", "user", "delete", "ada", "--if=attributes.credits=0")
 	r.run(t, command.Failed, "attributes.roles", "user", "update", "ada", "--increment=attributes.roles=1")
 	r.run(t, command.Failed, "named twice", append(spend, "--increment=attributes.credits=1")...)
-	r.expectAttributes(t, "ada", `{"credits":2,"roles":["a,b=c","1"],"a=b":{"c":0.1}}`)
+	r.expectAttributes(t, "ada", `{"credits":2,"roles":["a,b=c","1"],"a=b":{"c-":0.1}}`)
 
 	r.run(t, 0, "deleted ada", "user", "delete", "ada", "--if=attributes.credits=2")
 	r.run(t, exitNotFound, "", spend...)
@@ -67,7 +67,11 @@ func TestInvalidOperationFlags(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample)
 	for flag, says := range map[string]string{
-		"--increment=credits=1":                   "as in attributes.credits=-5",
+		"--increment=credits=1":                   `begins with "attributes."`,
+		"--increment=attributes.credits-=5":       "plain =, as in attributes.credits=-5",
+		"--increment=attributes.credits+=5":       "plain =, as in attributes.credits=-5",
+		"--add=attributes.roles+=a":               "plain =, as in attributes.roles=editor",
+		"--remove=attributes.roles-=a":            "plain =, as in attributes.roles=editor",
 		"--increment=attributes=1":                "as in attributes.credits=-5",
 		"--increment=attributes.a,attributes.b=1": "as in attributes.credits=-5",
 		"--increment=attributes.credits=five":     "expected a number",
@@ -79,6 +83,18 @@ func TestInvalidOperationFlags(t *testing.T) {
 		"--remove=attributes.roles=\xff":          "UTF-8",
 	} {
 		expectUsageError(t, says, "user", "update", "ada", "--gateway", r.URL, flag)
+	}
+}
+
+func TestOperatorInAttributes(t *testing.T) {
+	t.Parallel()
+	r := newBulkRig(t, 1)
+	for object, warns := range map[string]bool{`{"n":{"$inc":1}}`: true, `{"$push" : {"roles":"a"}}`: true,
+		`{"n":"$inc","id":{"$oid":"a"}}`: false} {
+		said := r.run(t, 0, "", "user", "update", "0", "--attributes", object)
+		if strings.Contains(said, "use --increment") != warns {
+			t.Errorf("%s: want a warning: %t, got %s", object, warns, said)
+		}
 	}
 }
 
@@ -162,6 +178,7 @@ func TestInterruptedIncrementNamesTheRest(t *testing.T) {
 		return 0
 	}), nil, "update --filter=id:* --yes --increment=attributes.n=1")
 	expectMention(t, log, "do not repeat the command")
+	expectMention(t, log, "safe to repeat, see docs/operations.md#change-many-users")
 
 	var named, unwritten []string
 	for _, match := range regexp.MustCompile(`remaining (\d+):`).FindAllStringSubmatch(log, -1) {
