@@ -136,13 +136,27 @@ func TestUndoOfFieldsKeepsABlock(t *testing.T) {
 	expectMention(t, r.wholeUsers(t)["ada"], ` 8 {"a":1} `)
 }
 
+func TestUndoNamesAPathThatNobodyHas(t *testing.T) {
+	t.Parallel()
+	r, undo := backedUp(t, map[string]string{"ada": `{"roles":[],"s":{"then":1}}`})
+	r.setAttributes(t, map[string]string{"ada": `{"roles":[],"now":1}`})
+
+	const fields = "--fields=name,attributes.role,attributes.roles,attributes.now,attributes.s.then,attributes.s.x"
+	said := r.run(t, 0, "no selected user has attributes.role,", append(undo, fields)...)
+	expectMention(t, said, "no selected user has attributes.s.x,")
+	if strings.Count(said, "no selected user has") != 2 {
+		t.Errorf("want two notes:\n%s", said)
+	}
+}
+
 func TestInvalidFieldsOfAnUndo(t *testing.T) {
 	t.Parallel()
 	r, undo := backedUp(t, nil)
 	expectUsageError(t, "need --overwrite", "restore", t.TempDir(), "--gateway", r.URL, "--fields=name")
 	expectUsageError(t, "deletes no user", append(undo, "--gateway", r.URL, "--fields=name", "--prune")...)
-	for list, says := range map[string]string{"": "at character 1", "name,plan": "at character 6",
-		"id": "only name", "name,created": "only name"} {
+	for list, says := range map[string]string{"": "at character 1",
+		"name,plan": "at character 6: expected name, email, group, attributes or a path",
+		"id":        "only name", "name,created": "only name"} {
 		r.run(t, command.Failed, says, append(undo, "--fields="+list)...)
 	}
 }

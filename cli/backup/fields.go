@@ -61,6 +61,11 @@ func withFields(current, then api.User, fields *api.Include) api.User {
 	return current
 }
 
+// HasPath reports whether a user has any of the attributes that fields selects.
+func HasPath(user api.User, fields api.Include) bool {
+	return len(attributes.AppendSelected(nil, "", string(user.Attributes), fields.Paths, nil)) > 0
+}
+
 // Patch returns the update that turns current into the user of a pair, and a filter that holds while the values that it
 // overwrites are unchanged. Unlike a replace with an ETag, that can succeed while clients write other fields. ok is
 // false if a merge patch cannot make the change, or a filter cannot state those values.

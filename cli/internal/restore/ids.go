@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
+	"tandem/cli/backup"
 	"tandem/cli/internal/command"
 	"tandem/internal/api"
 	"tandem/internal/shell"
@@ -23,12 +25,32 @@ func selectedFields(flags Flags) (*api.Include, error) {
 	fields, bad := api.ParseFields(strings.Join(flags.Fields, ","))
 	switch {
 	case len(bad) > 0:
-		return nil, errors.New("--fields: " + bad[0].Detail)
+		const readable, restorable = "id, name, email, group, meta, created, updated", "name, email, group"
+		return nil, errors.New("--fields: " + strings.Replace(bad[0].Detail, readable, restorable, 1))
 	case fields.Meta || fields.Omit&api.HasID == 0:
 		return nil, errors.New("--fields: only name, email, group and attributes can be restored by themselves")
 	}
 
 	return &fields, nil
+}
+
+// namedPaths has the paths of --fields by their spelling, each parsed by itself.
+type namedPaths map[string]api.Include
+
+func pathsOf(flags Flags) namedPaths {
+	paths := namedPaths{}
+	for _, column := range api.ColumnsOf(strings.Join(flags.Fields, ",")) {
+		if fields, _ := api.ParseFields(column.Name); len(column.Keys) > 0 {
+			paths[column.Name] = fields
+		}
+	}
+
+	return paths
+}
+
+// dropFound deletes the paths at which a user has a value.
+func dropFound(paths namedPaths, user api.User) {
+	maps.DeleteFunc(paths, func(_ string, path api.Include) bool { return backup.HasPath(user, path) })
 }
 
 // selectedIDs returns the ids of --id and --ids-from, sorted and without repeats, or nil if neither flag is given. A
