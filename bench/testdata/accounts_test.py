@@ -448,7 +448,7 @@ class Flows(unittest.TestCase):
         self.assertTrue(seats.join(member, team, 0), "a member stays when the team shrinks")
         self.assertTrue(seats.join(member, team.lower(), 1))
         seats.leave(member, team)
-        self.assertEqual(stored(member)["attributes"]["seats"], [team.lower() + "#0"])
+        self.assertEqual(stored(member)["attributes"]["seats"], [team.lower() + "#1"])
         self.assertEqual([seats.join(id, team, 5) for id in (other, member, "nobody")], [True, False, False])
         self.assertRaises(ValueError, seats.join, member, "a#1", 5)
 

@@ -285,6 +285,7 @@ export class Tandem {
 
 /** @param {string} id */
 function userPath(id) {
+  if (typeof id !== 'string') throw new TypeError(`an id must be a string, but its type is ${typeof id}`);
   if (!isId(id)) throw new TandemError(404, 'user_not_found', 'no user can have this id');
   return `${USERS}/${id}`;
 }

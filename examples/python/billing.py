@@ -30,7 +30,7 @@ def spend(tandem: Tandem, id: str, amount: int) -> bool:
 
 
 class Seats:
-    """Each seat is a unique value such as "acme#3", so a team cannot have more members than seats."""
+    """Each seat is a unique value such as "acme#3", numbered from 1, so a team cannot have more members than seats."""
 
     def __init__(self, tandem: Tandem) -> None:
         if not is_set_up(tandem, set(), 'attributes.seats:"a"'):
@@ -41,7 +41,7 @@ class Seats:
         """Returns whether the user now has a seat. Raises TandemError with "invalid_field" for a 17th team."""
         prefix = prefix_of(team)
         has_no_seat = f"NOT starts_with(attributes.seats, {quote(prefix)})"
-        for number in random.sample(range(seats), seats):  # in order, every join would try all taken seats
+        for number in random.sample(range(1, seats + 1), seats):  # in order, every join would try all taken seats
             take = {"add": {"attributes.seats": [f"{prefix}{number}"]}}
             try:
                 return bool(repeat_if_uncertain(lambda: self.tandem.patch(id, take, has_no_seat)))

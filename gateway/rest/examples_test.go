@@ -118,7 +118,11 @@ let n = 0;
 for await (const _ of new Tandem().find()) n++;
 console.log(n, 'users');`},
 	untrustedIDs: []string{"--input-type=module", "-e", `import {Tandem} from './tandem.mjs';
-for (const id of [undefined, ...process.argv.slice(1)]) {
+import {rejects} from 'node:assert';
+for (const id of [undefined, 1005]) {
+  for (const call of ['get', 'patch', 'delete']) await rejects(new Tandem()[call](id), TypeError);
+}
+for (const id of process.argv.slice(1)) {
   if (await new Tandem().get(id) || await new Tandem().delete(id)) throw id;
 }`},
 	conditional: []string{"--input-type=module", "-e", `import {Tandem} from './tandem.mjs';
