@@ -164,6 +164,22 @@ func checkActiveDeletes(b browser, c *testCluster) {
 	c.must(404, "GET", "/api/user/ada", "")
 }
 
+func TestWordsForPrivateValuesInBrowser(t *testing.T) {
+	b, c := openActive(t, `"password":"s3cret","login_blocked":null`)
+	for _, key := range []string{"password", "login_blocked"} {
+		c.eventually(200, "PUT", "/admin/private/"+key, "")
+	}
+
+	b.change()
+	b.press("#reveal")
+	b.says("private-hint", "This user has password.")
+	b.rewrite("null", "true")
+	b.rewrite("s3cret", "typed")
+	b.submit(nil)
+	b.says("confirm-detail", "login_blocked will be stored as you typed it.")
+	b.says("confirm-detail", "password will be stored as you typed it, without hashing.")
+}
+
 func TestPrivateAttributesInBrowser(t *testing.T) {
 	b, c := openActive(t, `"plan":"free","password":"s3cret","login_blocked":true,"failures":5`)
 	for _, key := range []string{"password", "login_blocked", "failures"} {

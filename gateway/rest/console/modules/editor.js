@@ -4,7 +4,7 @@ import {readUser, request, updateUser, userOf} from './api.js';
 import {pathTo, textAt, writeUnlessChanged} from './conditions.js';
 import {confirmed, onDismiss} from './confirm.js';
 import {$} from './dom.js';
-import {editsIn, typeChanges, updateFor} from './edits.js';
+import {editsIn, isText, typeChanges, updateFor} from './edits.js';
 import {format, isObject, merged, parse, patchBetween, plain} from './json.js';
 import {loadSession, session} from './session.js';
 
@@ -98,10 +98,11 @@ const offer = ({mayWrite, mayUsePrivate, privateKeys}) => {
   const keys = privateKeys.join(', '), isShown = editing?.hasPrivate;
   const advice = !mayUsePrivate ? 'Seeing or changing them needs a token with the permission private.'
     : mayWrite ? 'Saving leaves them alone, unless you type one.' : '';
+  const hasValue = key => (editing.attributes.get(key) ?? 'null') !== 'null';
   $('private').hidden = privateKeys.length === 0;
   $('reveal').hidden = !editing || isShown || !mayUsePrivate;
   $('private-hint').textContent = !isShown ? `Private attributes are not shown: ${keys}. ${advice}`
-    : `Private attributes are shown. This user has ${privateKeys.filter(key => editing.attributes.has(key)).join(', ') || 'none'}.`;
+    : `Private attributes are shown. This user has ${privateKeys.filter(hasValue).join(', ') || 'none'}.`;
 };
 
 // reveal adds the private attributes to the form. The other values stay as they were shown, since edits rest on them.
@@ -141,7 +142,7 @@ const mayOverwrite = patch => {
   const keys = session.privateKeys.filter(key => patch.has(key));
   if (keys.length === 0 || !session.mayUsePrivate) return true;
   const effects = keys.map(key => patch.get(key) === 'null' ? `The private attribute ${key} will be removed.`
-    : `The private attribute ${key} will be stored as you typed it, without hashing.`);
+    : `The private attribute ${key} will be stored as you typed it${isText(patch.get(key)) ? ', without hashing' : ''}.`);
   return confirmed(`Overwrite ${keys.join(', ')}?`, effects.join('\n'), 'Overwrite', 'Keep editing');
 };
 

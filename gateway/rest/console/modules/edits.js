@@ -8,7 +8,7 @@ import {format, isObject, merged} from './json.js';
  * @typedef {import('./conditions.js').Premise & {value: *, add?: string[], remove?: string[]}} Edit
  */
 
-const isText = tree => typeof tree === 'string' && tree.startsWith('"');
+export const isText = tree => typeof tree === 'string' && tree.startsWith('"');
 
 // elementsBetween is only for arrays of strings, such as roles, because the gateway takes 1 and 1.0 for the same element.
 const elementsBetween = (from, to) => {
