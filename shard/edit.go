@@ -10,15 +10,16 @@ type Edit struct {
 // EditOp is the operation of an Edit.
 type EditOp = uint8
 
-// The operations. Their numbers are part of the wire protocol.
+// The operations. Their numbers are part of the wire protocol. An update applies them in this order, so that it can
+// respell an element of an array that ignores case.
 const (
 	Increment EditOp = iota
-	Add              // appends the elements that an array lacks
 	Remove           // removes all elements that equal one of the given ones
+	Add              // appends the elements that an array lacks
 )
 
 // EditNames has the name of each EditOp, as in the body of an update.
-var EditNames = []string{Increment: "increment", Add: "add", Remove: "remove"}
+var EditNames = []string{Increment: "increment", Remove: "remove", Add: "add"}
 
 // MaxEdits limits the edits of one write. Each rewrites the attributes, while the shard's other writes wait.
 const MaxEdits = 64

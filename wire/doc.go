@@ -301,8 +301,8 @@
 //	                        [2 epoch lsn epoch lsn …], at most 16 pairs, matches a user with one of these versions.
 //	                        The write is applied only if the user satisfies match and does not satisfy unless
 //	if                      from version 12: terms, as in selection, that must select the user of an update or a delete
-//	edits                   from version 12: [op path value …], at most 64, for an update. op is 0 increment, 1 add or
-//	                        2 remove. path is as the field of a term, and value is JSON; see shard.Edit
+//	edits                   from version 12: [op path value …], at most 64, for an update. op is 0 increment, 1 remove or
+//	                        2 add. path is as the field of a term, and value is JSON; see shard.Edit
 //	digests                 from version 12: [entry edits …], the shard.Entry.Edits of each write that had edits
 //	tokens                  [reservation epoch lsn upto …], at most 512; see shard.Token
 //	constraints             [field state …], at most 32; see Constraint. With it, and in get and write, revision is

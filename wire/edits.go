@@ -29,7 +29,7 @@ func writeEdit(e *msgpack.Encoder, edit *shard.Edit) error {
 func readEdit(d *decoder, edit *shard.Edit) error {
 	var op uint64
 	var errs [3]error
-	op, errs[0] = readUint(d, uint64(shard.Remove))
+	op, errs[0] = readUint(d, uint64(shard.Add))
 	edit.Path, errs[1] = readString(d)
 	edit.Value, errs[2] = readString(d)
 	edit.Op = uint8(op)

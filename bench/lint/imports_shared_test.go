@@ -48,5 +48,5 @@ var sharedRows = map[string]row{
 	"shard/attributes": {pure: true, imports: []string{"shard"}},
 	"shard/unique":     {pure: true, imports: []string{"shard", "shard/attributes"}},
 	"shard/search":     {pure: true, imports: []string{"shard", "shard/attributes", "shard/unique"}},
-	"shard/edit":       {pure: true, imports: []string{"shard", "shard/attributes", "shard/search"}},
+	"shard/edit":       {pure: true, imports: []string{"shard", "shard/attributes", "shard/search", "shard/unique"}},
 }

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"encoding/json/jsontext"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -15,6 +16,7 @@ import (
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/shard/search"
+	"tandem/shard/unique"
 )
 
 // maxDigits limits the operands and the result of an increment, as written without an exponent. Sums are never rounded.
@@ -23,8 +25,9 @@ const maxDigits = 38
 var tooManyDigits = fmt.Sprintf("expected at most %d digits, before and after the point together", maxDigits)
 
 // Apply returns attributes in normal form after edits that have passed Check. A missing or null value counts as 0 or as
-// the empty array. After a fault, which never quotes a value, it returns the attributes as they were.
-func Apply(stored string, edits []shard.Edit) (string, *attributes.Fault) {
+// the empty array. After a fault, which never quotes a value, it returns the attributes as they were. As in a filter,
+// the strings of an array are equal regardless of case if its unique constraint says so.
+func Apply(stored string, edits []shard.Edit, uniques ...search.UniqueField) (string, *attributes.Fault) {
 	result := stored
 	for _, e := range edits {
 		at := locate(result, e.Path)
@@ -40,10 +43,17 @@ func Apply(stored string, edits []shard.Edit) (string, *attributes.Fault) {
 			value, reason = sum("0", e.Value)
 		case e.Op == shard.Increment:
 			value, reason = sum(at.value, e.Value)
-		case isMissing:
-			value = combine(e.Op, nil, elementsOf(e.Value))
 		default:
-			value = combine(e.Op, elementsOf(at.value), elementsOf(e.Value))
+			given := elementsOf(e.Value)
+			all := slices.Concat(given, elementsOf(at.value))
+			for _, u := range uniques {
+				for i := 0; u.Path == e.Path && shard.HasOption(u.Field, shard.IgnoreCase) && i < len(all); i++ {
+					if text, err := jsontext.AppendUnquote(nil, all[i].text); err == nil {
+						all[i].key = "~" + unique.Canonical(shard.IgnoreCase, string(text), 0) // no other key begins so
+					}
+				}
+			}
+			value = combine(e.Op, all[len(given):], all[:len(given)])
 		}
 		if reason != "" {
 			return stored, faultOf(e, reason)
@@ -150,9 +160,10 @@ func digitsOf(d *apd.Decimal) int64 {
 // ordered, and their numbers of up to maxDigits spelt.
 type element struct{ text, key string }
 
-// elementsOf splits an array in normal form. RFC 8785's canonical form would not do as a key: it rounds large numbers.
+// elementsOf splits an array in normal form, and finds none in a missing or null value. RFC 8785's canonical form would
+// not do as a key: it rounds large numbers.
 func elementsOf(array string) (elements []element) {
-	sorted, _ := jsontext.AppendFormat(nil, array, jsontext.ReorderRawObjects(true)) // the normal form is valid
+	sorted, _ := jsontext.AppendFormat(nil, array, jsontext.ReorderRawObjects(true))
 	tokens := jsontext.NewDecoder(bytes.NewBuffer(sorted))
 	tokens.ReadToken()
 

@@ -48,10 +48,10 @@ func Check(edits []shard.Edit, patch string) *attributes.Fault {
 		}
 
 		for _, earlier := range edits[:i] {
-			exchanges := earlier.Path == e.Path && earlier.Op == shard.Add && e.Op == shard.Remove
+			exchanges := earlier.Path == e.Path && earlier.Op == shard.Remove && e.Op == shard.Add
 			switch {
 			case exchanges && combine(shard.Remove, elementsOf(earlier.Value), elementsOf(e.Value)) != earlier.Value:
-				return faultOf(e, "an element is named twice: add has it too")
+				return faultOf(e, "an element is named twice: remove has it too")
 			case !exchanges && overlap(earlier.Path, e.Path):
 				return faultOf(e, "the path is named twice: "+shard.EditNames[earlier.Op]+" has it too, or a part of it")
 			}

@@ -45,7 +45,7 @@ func TestApply(t *testing.T) {
 
 		{``, `remove a [1]`, `{"a":[]}`},
 		{`{"a":["x","x"]}`, `add a ["y","x","y","X"]`, `{"a":["x","x","y","X"]}`},
-		{`{"a":["x","y","x"]}`, `add a ["z"]; remove a ["x","w"]`, `{"a":["y","z"]}`},
+		{`{"a":["x","y","x"]}`, `remove a ["x","w"]; add a ["z"]`, `{"a":["y","z"]}`},
 		{`{"a":[1,"1",true,"true",null]}`, `remove a [1.0,"true",null]`, `{"a":["1",true]}`},
 		{`{"a":[0,100,9007199254740992]}`, `add a [-0.0,1e2,9007199254740993]`, `{"a":[0,100,9007199254740992,9007199254740993]}`},
 		{`{"a":[{"x":1,"y":[2]},[1,2],[],{}]}`, `remove a [{"y":[2.0],"x":1},[2,1],{}]`, `{"a":[[1,2],[]]}`},
@@ -57,6 +57,15 @@ func TestApply(t *testing.T) {
 		if got, fault := Apply(c.stored, edits(c.edits)); got != c.want || fault != nil {
 			t.Errorf("%s on %s: got %s, %v; want %s", c.edits, c.stored, got, fault, c.want)
 		}
+	}
+}
+
+func TestElementsIgnoreCaseIfTheirConstraintDoes(t *testing.T) {
+	uniques := search.AppendUniqueFields(nil, []shard.Constraint{{Field: "attributes.a+ignore-case+each"}, {Field: "attributes.b+each"}})
+	const stored, want = `{"a":["é","x","y"],"b":["x"]}`, `{"a":["x","Y"],"b":["x","X"]}`
+
+	if got, _ := Apply(stored, edits(`remove a ["É","y"]; add a ["X","Y"]; add b ["X"]`), uniques...); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
@@ -100,8 +109,8 @@ func TestCheck(t *testing.T) {
 		{``, `increment a 1; add a [1]`, `named twice`},
 		{``, `increment a.b 1; remove a [1]`, `named twice`},
 		{``, `add a [1]; remove a.b [1]`, `named twice`},
-		{``, `add a [1]; remove a [2]; remove a [3]`, `named twice`},
-		{``, `add a [1,2]; remove a [2.0]`, `an element is named twice`},
+		{``, `remove a [1]; add a [2]; add a [3]`, `named twice`},
+		{``, `remove a [1,2]; add a [2.0]`, `an element is named twice`},
 		{`{"a":1}`, `increment a 1`, `named twice`},
 		{`{"a":{"b":1}}`, `add a [1]`, `named twice`},
 		{`{"a":null}`, `increment a.b 1`, `named twice`},

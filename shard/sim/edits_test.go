@@ -37,7 +37,7 @@ func (w *simWorld) drawEdits(c *shard.Change) {
 	}
 	c.Edits = []shard.Edit{
 		{Op: shard.Increment, Path: `"credits"`, Value: fmt.Sprint(w.rng.IntN(5) - 1)},
-		{Op: shard.Add + shard.EditOp(w.rng.IntN(2)), Path: list, Value: "[" + element + "]"},
+		{Op: shard.Remove + shard.EditOp(w.rng.IntN(2)), Path: list, Value: "[" + element + "]"},
 	}[w.rng.IntN(2):]
 }
 
