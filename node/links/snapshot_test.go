@@ -1,10 +1,13 @@
 package links
 
 import (
+	"math"
 	"strings"
 	"testing"
 
 	"tandem/node/bus"
+	"tandem/node/nodetest"
+	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/wire"
@@ -68,5 +71,17 @@ func TestEndFramesFit(t *testing.T) {
 	}
 	if got := len(empty[0].Entries); got != 0 {
 		t.Errorf("empty shard: got %d entries, want none", got)
+	}
+}
+
+func TestWritesThatExpireDuringASnapshotAreNotSent(t *testing.T) {
+	c := &catchUpSession{node: &nodetest.Unopened(0).Node, link: bus.NewLink()}
+	entries := []shard.Entry{{LSN: 1}, {LSN: 2}, {LSN: 3}}
+	snap := snapshot{begun: true, cursor: store.Cursor{Last: 3}, ends: endFrames(bus.CatchUp{MaxBytes: 1}, entries, 3, nil),
+		window: []replica.Chunk{{Writes: []replica.Done{{LSN: 1}, {LSN: 2}, {LSN: 3, Until: math.MaxInt64}}}}}
+
+	sendClosingFrame(c, bus.CatchUp{}, &snap)
+	if got := (<-c.link.Out)[0].Message.Entries; len(got) != 1 || got[0].LSN != 3 || len(snap.ends) != 1 {
+		t.Errorf("got the writes %+v and %d frames left, want only the third write, and the last frame", got, len(snap.ends))
 	}
 }
