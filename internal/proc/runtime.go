@@ -6,7 +6,9 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"strings"
+	"time"
 	"unsafe"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -130,6 +132,10 @@ const (
 	hugeHeapShare = 8
 
 	hugeHeapMinLimit = 512 << 20 // with less available memory, no huge pages are used
+
+	// A process is busy if it allocates this much in a period, as it does for a thousand writes a second.
+	hugeHeapBusyBytes = 2 << 20
+	hugeHeapPeriod    = 250 * time.Millisecond
 )
 
 // TuneMalloc fits the C library's malloc to RocksDB's block cache. It does nothing if GLIBC_TUNABLES is already set.
@@ -152,18 +158,37 @@ func mallocTunables(memory int64) string {
 	return "glibc.malloc.hugetlb=1:" + oneArena
 }
 
-// UseHugePages asks the kernel to back the start of the heap with transparent huge pages. Where the kernel provides
-// them only on request, that saves 7% of the CPU time of a write. Call it once, after TuneRuntime.
+// UseHugePages asks the kernel to back the start of the heap with transparent huge pages while the process is busy.
+// Where the kernel provides them only on request, that saves 7% of the CPU time of a write. Call it once, after
+// TuneRuntime.
 //
-// The Go runtime has no setting for this, so UseHugePages allocates a block, calls madvise(2) on it and frees it. The
-// advice stays with those addresses, and the runtime reuses them because it prefers the lowest free ones. The block is
-// never touched, so the call itself takes no memory.
+// The Go runtime has no setting for this, so UseHugePages allocates a block, frees it, and calls madvise(2) on its
+// addresses. The runtime reuses those, because it prefers the lowest free ones. The block is never touched, so the call
+// itself takes no memory.
 func UseHugePages() {
 	if AvailableMemory() < hugeHeapMinLimit {
 		return
 	}
 
-	size := min(hugeHeapBytes, AvailableMemory()/hugeHeapShare)
-	_ = adviseHugePages(untouchedBlock(int(size))) // fails if the kernel lacks the feature
+	block := untouchedBlock(int(min(hugeHeapBytes, AvailableMemory()/hugeHeapShare)))
+	start, size := uintptr(unsafe.Pointer(&block[0])), uintptr(len(block))
 	debug.FreeOSMemory()
+
+	go func() {
+		var allocated uint64
+		for range time.Tick(hugeHeapPeriod) {
+			allocated = adviseIfBusy(start, size, allocated)
+		}
+	}()
+}
+
+// adviseIfBusy returns the bytes that the process has ever allocated. It asks for huge pages at some addresses if that
+// is much more than before, and otherwise declines them: the kernel would refill what Go releases after a burst.
+func adviseIfBusy(start, size uintptr, before uint64) uint64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(sample)
+	allocated := sample[0].Value.Uint64()
+	_ = adviseHugePages(start, size, allocated-before >= hugeHeapBusyBytes) // fails if the kernel lacks the feature
+
+	return allocated
 }

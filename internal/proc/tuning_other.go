@@ -6,4 +6,4 @@ import "errors"
 
 func setTimerSlack(uintptr) error { return errors.ErrUnsupported }
 
-func adviseHugePages([]byte) error { return errors.ErrUnsupported }
+func adviseHugePages(_, _ uintptr, _ bool) error { return errors.ErrUnsupported }
