@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -9,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"runtime"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -245,6 +247,7 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 		ctx, cancel = command.CancelOnSignal()
 		defer cancel()
 	}
+	defer runtime.KeepAlive(proc.Ballast())
 
 	start := time.Now()
 	resumedAt := at.users
@@ -252,12 +255,10 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 	encode := userfile.NewEncoder(form, at.users)
 	summary := exportSummary{Format: form.Format, Exported: at.users}
 
-	for limit := bulk.MaxPageUsers; ; {
-		page, nextLimit, err := bulk.FetchPage(ctx, gateway, filter, at.cursor, limit, log)
+	for page, err := range bulk.Pages[jsontext.Value](ctx, gateway, filter, at.cursor, log) {
 		if err != nil {
 			return at, summary, err
 		}
-		limit = nextLimit
 
 		if form.Private { // asked after each page, because an attribute may become private during the export
 			err := bulk.KeepTrying(ctx, func() error {
@@ -287,8 +288,7 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 		summary.Exported = users
 		summary.AttributesLeftOut += stripped
 		if page.Next == "" {
-			fmt.Fprintf(log, "%d exported in %v\n", users, time.Since(start).Round(time.Millisecond))
-			return at, summary, nil
+			break
 		}
 		at = checkpoint{
 			users:  users,
@@ -303,6 +303,9 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 			nextReport = now.Add(command.ProgressInterval)
 		}
 	}
+	fmt.Fprintf(log, "%d exported in %v\n", summary.Exported, time.Since(start).Round(time.Millisecond))
+
+	return at, summary, nil
 }
 
 // mayBlock reports whether a write can block indefinitely, as on a pipe.

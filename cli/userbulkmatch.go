@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -83,10 +82,11 @@ func newFinder(gateway httpapi.Client, log io.Writer, failure *error) func(filte
 
 	return func(filter string) bool {
 		if _, isKnown := answers[filter]; !isKnown && *failure == nil {
-			var page httpapi.Page
-			query := url.Values{"filter": {filter}, "strict": {"false"}, "fields": {"id"}} // a value may have a *
-			page, _, *failure = bulk.FetchPage(context.Background(), gateway, query, "", 1, log)
-			answers[filter] = len(page.Users) > 0
+			// It is not strict, because a value may have a *.
+			query := url.Values{"filter": {filter}, "strict": {"false"}, "fields": {"id"}, "limit": {"1"}}
+			for page, err := range bulk.Pages[api.User](context.Background(), gateway, query, "", log) {
+				answers[filter], *failure = len(page.Users) > 0, err
+			}
 		}
 		return answers[filter]
 	}
@@ -111,17 +111,15 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 	notes := progress.Notes(display)
 	findsAnybody := newFinder(gateway, notes, &err)
 
-	var page httpapi.Page
-	for limit, more := bulk.MaxPageUsers, true; more; more = page.Next != "" {
-		progress.Set(display, progress.Update{Phase: "matching", Unit: "users", Done: s.Matched})
-		page, limit, err = bulk.FetchPage(context.Background(), gateway, query, page.Next, limit, notes)
-		if err != nil {
-			return s, err
+	update := progress.Update{Phase: "matching", Unit: "users"}
+	progress.Set(display, update)
+	for page, failure := range bulk.Pages[api.User](context.Background(), gateway, query, "", notes) {
+		if failure != nil {
+			return s, failure
 		}
 
-		for _, text := range page.Users {
-			var user api.User
-			if json.Unmarshal(text, &user) != nil || user.ID == "" {
+		for _, user := range page.Users {
+			if user.ID == "" {
 				return s, errors.New("the server is not a gateway (--gateway): expected users")
 			}
 
@@ -147,6 +145,8 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 		if err = lines.Flush(); err != nil {
 			return s, fmt.Errorf("%w: %w", errMatchFile, err)
 		}
+		update.Done = s.Matched
+		progress.Set(display, update)
 	}
 
 	private, err := httpapi.PrivateKeys(gateway)

@@ -30,7 +30,7 @@ func TestUsersAboveASortedHeaderAreRead(t *testing.T) {
 		{[][]string{{"id", "Al", "meta.base"}, {"a", "name", row[5]}}, 0, `the title "name" is in this row`},
 	} {
 		var book bytes.Buffer
-		text, _ := encodeDelimited(Form{Raw: true}, c.rows)
+		text, _ := encodeDelimited(nil, Form{Raw: true}, c.rows)
 		if err := writeWorkbook(&workbook{out: &book}, c.rows, true, true); err != nil {
 			t.Fatal(err)
 		}

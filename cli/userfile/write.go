@@ -78,12 +78,13 @@ func FormOfPart(part io.ReaderAt, form Form) Form {
 
 // Encoder returns the bytes to append to a file for its next page of users. Except in a workbook, the pages are
 // independent of each other, so that an export can resume after any of them. It also returns the number of users
-// whose attributes the file has no column for.
+// whose attributes the file has no column for. The bytes are valid until its next call.
 type Encoder func(users []jsontext.Value, isFirst, isLast bool) (page []byte, leftOut int, err error)
 
 // NewEncoder returns an encoder for one file, which has the given number of users already.
 func NewEncoder(form Form, written int) Encoder {
 	var archive bytes.Buffer
+	var lines []byte
 	book := workbook{out: &archive, isEditable: form.Editable}
 
 	return func(users []jsontext.Value, isFirst, isLast bool) (page []byte, leftOut int, err error) {
@@ -101,11 +102,14 @@ func NewEncoder(form Form, written int) Encoder {
 			page = ArrayPage(users, written, isLast)
 			written += len(users)
 		case form.Format == NDJSON:
+			lines = lines[:0]
 			for _, text := range users {
-				page = append(append(page, ndjson.Escape(text)...), '\n')
+				lines = append(append(lines, text...), '\n')
 			}
+			page = ndjson.Escape(lines)
 		default:
-			page, err = encodeDelimited(form, rows)
+			lines, err = encodeDelimited(lines[:0], form, rows)
+			page = lines
 		}
 
 		if err == nil && form.Gzip {
@@ -162,7 +166,7 @@ func toRows(form Form, users []jsontext.Value, isFirst bool) (rows [][]string, l
 
 	for _, text := range users {
 		var user api.User
-		if err := json.Unmarshal(text, &user); err != nil {
+		if err := json.Unmarshal(text, &user, jsontext.AllowDuplicateNames(true)); err != nil { // for speed
 			return nil, 0, err
 		}
 
@@ -187,21 +191,20 @@ func toRows(form Form, users []jsontext.Value, isFirst bool) (rows [][]string, l
 	return rows, leftOut, nil
 }
 
-func encodeDelimited(form Form, rows [][]string) ([]byte, error) {
+func encodeDelimited(page []byte, form Form, rows [][]string) ([]byte, error) {
 	separator := byte(',')
 	if form.Format == TSV {
 		separator = '\t'
 	}
 
 	if form.Raw {
-		var out bytes.Buffer
-		writer := csv.NewWriter(&out)
+		out := bytes.NewBuffer(page)
+		writer := csv.NewWriter(out)
 		writer.Comma = rune(separator)
 		err := writer.WriteAll(rows)
 		return out.Bytes(), err
 	}
 
-	var page []byte
 	for _, row := range rows {
 		if slices.ContainsFunc(row[:fields.Group], func(value string) bool { return needsGuard(value, false) }) {
 			for field, value := range row {

@@ -51,6 +51,8 @@ type Client struct {
 	noteDoubt   func()                       // is told of each attempt that may yet execute; may be nil
 	lateTimeout time.Duration                // how long an attempt stays open, if that exceeds the gateway's timeout
 
+	uncompressed bool // responses come without gzip
+
 	// retriesUnreachable means to retry even if no gateway accepts a connection, which otherwise suggests a wrong URL.
 	retriesUnreachable bool
 

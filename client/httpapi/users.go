@@ -20,12 +20,15 @@ const (
 	countPath = usersPath + "/count"
 )
 
-// Page is a page of users as JSON. Next is the cursor of the next page, or empty on the last. A page of a search
-// can be empty without being the last, and its Total is 0.
-type Page struct {
-	Users []jsontext.Value
+// Page is a page of users. Next is the cursor of the next page, or empty on the last. A page of a search can be empty
+// without being the last, and its Total is 0.
+type Page[U api.User | jsontext.Value] struct {
+	Users []U
 	Next  string
 	Total int
+	Bytes int // the size of its JSON, uncompressed
+
+	got reply // until DecodePage
 }
 
 // nextLink finds the next page in a Link header.
@@ -34,6 +37,13 @@ var nextLink = regexp.MustCompile(`<([^>]*)>; rel="next"`)
 // WithMeta returns a client that asks for the meta of the users that it reads or writes.
 func WithMeta(c Client) Client {
 	c.meta = true
+
+	return c
+}
+
+// Uncompressed returns a client that asks for responses without gzip, which is slower than a fast network.
+func Uncompressed(c Client) Client {
+	c.uncompressed = true
 
 	return c
 }
@@ -102,38 +112,62 @@ func ScanTimeout(ctx context.Context) time.Duration {
 }
 
 // ListUsers returns one page of users. It does not retry, so that the caller can ask for a smaller page.
-func ListUsers(c Client, query url.Values) (page Page, err error) {
-	got, err := send(c, request{method: http.MethodGet, path: usersURL(c, "", query), mayScan: api.IsGeneral(query),
-		once: true})
-	if err != nil {
-		return page, err
+func ListUsers(c Client, query url.Values) (Page[jsontext.Value], error) {
+	page, err := RequestPage[jsontext.Value](c, query)
+	if err == nil {
+		err = DecodePage(c, &page)
 	}
 
-	reportHeaders(c, got)
-	page.Total, _ = strconv.Atoi(got.header.Get("X-Total-Count"))
-	page.Next, err = decodePage(got, &page.Users)
-
 	return page, err
+}
+
+// RequestPage is like ListUsers, but leaves the users to DecodePage, so that the caller can first ask for the next page.
+func RequestPage[U api.User | jsontext.Value](c Client, query url.Values) (Page[U], error) {
+	return pageOf[U](send(c, request{method: http.MethodGet, path: usersURL(c, "", query),
+		mayScan: api.IsGeneral(query), once: true}))
 }
 
 // ReadUsers returns the users that a query selects, and the cursor of the next page if there is one. Unlike ListUsers,
 // it decodes the users and retries after temporary failures.
 func ReadUsers(c Client, query url.Values) (users []api.User, next string, err error) {
-	got, err := send(c, request{method: http.MethodGet, path: usersURL(c, "", query), mayScan: api.IsGeneral(query)})
+	page, err := pageOf[api.User](send(c, request{method: http.MethodGet, path: usersURL(c, "", query),
+		mayScan: api.IsGeneral(query)}))
 	if err == nil {
-		reportHeaders(c, got)
-		next, err = decodePage(got, &users)
+		err = DecodePage(c, &page)
 	}
 
-	return users, next, err
+	return page.Users, page.Next, err
 }
 
-// decodePage decodes the body of a list into users, and returns the cursor of the next page if there is one.
-func decodePage(got reply, users any) (next string, err error) {
-	if json.Unmarshal(got.body, users) != nil {
-		return "", errNotGateway
+// DecodePage sets the users of a page from RequestPage, and passes on what the gateway says about the query.
+func DecodePage[U api.User | jsontext.Value](c Client, page *Page[U]) error {
+	reportHeaders(c, page.got)
+
+	// A gateway stores no object with a repeated name, and looking for one would double the cost.
+	if json.Unmarshal(page.got.body, &page.Users, jsontext.AllowDuplicateNames(true)) != nil {
+		*page = Page[U]{}
+		return errNotGateway
+	}
+	page.got = reply{}
+
+	return nil
+}
+
+// pageOf reads the headers of a list. It takes both results of send, and passes the error through.
+func pageOf[U api.User | jsontext.Value](got reply, err error) (Page[U], error) {
+	if err != nil {
+		return Page[U]{}, err
 	}
 
+	page := Page[U]{Bytes: len(got.body), got: got}
+	page.Total, _ = strconv.Atoi(got.header.Get("X-Total-Count"))
+	page.Next, err = nextCursor(got)
+
+	return page, err
+}
+
+// nextCursor returns the cursor of the page after a list, if there is one.
+func nextCursor(got reply) (next string, err error) {
 	link := nextLink.FindStringSubmatch(got.header.Get("Link"))
 	if link == nil {
 		return "", nil

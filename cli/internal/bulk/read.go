@@ -2,9 +2,11 @@ package bulk
 
 import (
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
 	"net/url"
 	"strconv"
@@ -12,6 +14,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
+	"tandem/internal/api"
 )
 
 // MaxPageUsers is the largest page that a gateway returns.
@@ -21,44 +24,120 @@ const MaxPageUsers = 1000
 // the 8 KiB that proxies allow.
 const MaxLookup = 50
 
-// FetchPage returns the page after a cursor, and how many users to request for the next page. It retries temporary
-// failures, with smaller pages if the connection seems too slow.
-func FetchPage(ctx context.Context, gateway httpapi.Client, filter url.Values, cursor string, limit int,
-	log io.Writer) (
-	httpapi.Page, int, error) {
-	reached := time.Now()
-	noted := false
+// On a fast network, gzip takes longer than sending the bytes that it saves. An address does not tell the speed, because
+// even loopback may lead to a tunnel. So pages are uncompressed only while they have been arriving faster than
+// minPlainRate on average, counted from each request to its last byte. Doing without gzip can therefore not slow a
+// reader below that rate, by more than one page.
+const (
+	minPlainRate = 20_000_000  // bytes of JSON per second
+	maxLead      = time.Second // so that gzip returns soon if a fast link becomes slow
+)
 
-	for retries := 0; ctx.Err() == nil; retries++ {
-		start := time.Now()
-		query := url.Values{"limit": {strconv.Itoa(limit)}, "after": {cursor}}
-		if filter.Has("id") { // such a list is not paged
-			clear(query)
-		}
-		maps.Copy(query, filter)
-		page, err := httpapi.ListUsers(gateway, query)
+// position says which page to ask for, and how.
+type position struct {
+	filter url.Values
+	cursor string
+	limit  int
+	lead   time.Duration // how much longer the pages so far would have taken at minPlainRate
+}
 
-		switch {
-		case err == nil && retries == 0 && time.Since(start) < QuickRequest:
-			return page, min(2*limit, MaxPageUsers), nil
-		case err == nil || retries >= maxRetries || errors.Is(err, httpapi.ErrPermanent):
-			return page, limit, err
-		case !errors.Is(err, httpapi.ErrUnreachable):
-			reached = time.Now()
-		case time.Since(reached) > command.RequestTimeout:
-			return page, limit, err
-		case !noted:
-			fmt.Fprintln(log, "note:", unreachableNote(err))
-			noted = true
+// attempt is the outcome of one request for a page.
+type attempt[U api.User | jsontext.Value] struct {
+	page httpapi.Page[U]
+	took time.Duration
+	err  error
+}
+
+// Pages yields the pages after a cursor. It retries temporary failures, with smaller pages if the connection seems too
+// slow. An error ends the sequence. A filter with a limit gets only its first page.
+//
+// It fetches the next page while the caller works on one, so it holds two. Only that request runs in the background:
+// the caller's goroutine writes the notes, and passes on the gateway's warnings.
+func Pages[U api.User | jsontext.Value](ctx context.Context, gateway httpapi.Client, filter url.Values, cursor string,
+	log io.Writer) iter.Seq2[httpapi.Page[U], error] {
+	return func(yield func(httpapi.Page[U], error) bool) {
+		// An interrupt lets the awaited page arrive, but the end of the loop cancels the next one.
+		reading, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		gateway := httpapi.WithContext(reading, gateway)
+
+		at := position{filter: filter, cursor: cursor, limit: MaxPageUsers}
+		pending := request[U](gateway, at)
+		reached, noted := time.Now(), false
+
+		for retries := 0; ctx.Err() == nil; {
+			got := <-pending
+			next, err := advance(at, got, retries), got.err
+			hasMore := err == nil && next.cursor != "" && !filter.Has("limit")
+			if hasMore {
+				pending = request[U](gateway, next)
+			}
+			if err == nil {
+				err = httpapi.DecodePage(gateway, &got.page)
+			}
+
+			isUnreachable := errors.Is(err, httpapi.ErrUnreachable)
+			isGone := isUnreachable && time.Since(reached) > command.RequestTimeout
+			switch {
+			case err == nil:
+				if !yield(got.page, nil) || !hasMore {
+					return
+				}
+				at, retries = next, 0
+				reached, noted = time.Now(), false
+				continue
+			case retries >= maxRetries || isGone || errors.Is(err, httpapi.ErrPermanent):
+				yield(httpapi.Page[U]{}, err)
+				return
+			case !isUnreachable:
+				reached = time.Now()
+			case !noted:
+				fmt.Fprintln(log, "note:", unreachableNote(err))
+				noted = true
+			}
+
+			if httpapi.MayBeTooSlow(err) {
+				at.limit, at.lead = max(at.limit/4, 1), min(at.lead, 0)
+			}
+			time.Sleep(retryDelay)
+			retries++
+			pending = request[U](gateway, at)
 		}
 
-		if httpapi.MayBeTooSlow(err) {
-			limit = max(limit/4, 1)
-		}
-		time.Sleep(retryDelay)
+		yield(httpapi.Page[U]{}, command.ErrInterrupted)
+	}
+}
+
+// request begins to fetch a page.
+func request[U api.User | jsontext.Value](gateway httpapi.Client, at position) <-chan attempt[U] {
+	query := url.Values{"limit": {strconv.Itoa(at.limit)}, "after": {at.cursor}}
+	if at.filter.Has("id") { // such a list is not paged
+		clear(query)
+	}
+	maps.Copy(query, at.filter)
+	if at.lead > 0 {
+		gateway = httpapi.Uncompressed(gateway)
 	}
 
-	return httpapi.Page{}, limit, command.ErrInterrupted
+	done := make(chan attempt[U], 1)
+	go func() {
+		start := time.Now()
+		page, err := httpapi.RequestPage[U](gateway, query)
+		done <- attempt[U]{page, time.Since(start), err}
+	}()
+
+	return done
+}
+
+// advance returns the position after a page.
+func advance[U api.User | jsontext.Value](at position, got attempt[U], retries int) position {
+	allowed := time.Duration(got.page.Bytes) * time.Second / minPlainRate
+	at.cursor, at.lead = got.page.Next, min(at.lead+allowed-got.took, maxLead)
+	if retries == 0 && got.took < QuickRequest {
+		at.limit = min(2*at.limit, MaxPageUsers)
+	}
+
+	return at
 }
 
 // KeepTrying repeats a request after temporary failures, for up to command.RequestTimeout.

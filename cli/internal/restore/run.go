@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"time"
 
 	"tandem/cli/backup"
@@ -18,6 +19,7 @@ import (
 	"tandem/cli/progress"
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
+	"tandem/internal/proc"
 	"tandem/shard"
 )
 
@@ -83,6 +85,7 @@ func Run(std command.Streams, flags Flags) error {
 	}
 	ctx, cancel := command.UntilStopped(outputs...)
 	defer cancel()
+	defer runtime.KeepAlive(proc.Ballast())
 	j.Streams, j.text = std, command.TextOutput(std, flags.SummaryFlags)
 	j.summary = newSummary(flags, j.plan)
 	defer printSummary(j)

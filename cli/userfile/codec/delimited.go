@@ -169,10 +169,30 @@ func AppendRow(out []byte, values []string, separator byte) []byte {
 		}
 
 		if strings.ContainsAny(value, ",;\t\"\r\n") || strings.TrimSpace(value) != value {
-			value = `"` + strings.ReplaceAll(value, `"`, `""`) + `"`
+			out = appendQuoted(out, value)
+		} else {
+			out = append(out, value...)
 		}
-		out = append(out, value...)
 	}
 
 	return append(out, '\n')
+}
+
+// appendQuoted appends a value in quotes, and doubles those in it. In JSON they are only a few bytes apart, so one loop
+// is much faster than a search for each.
+func appendQuoted(out []byte, value string) []byte {
+	n := len(out)
+	out = slices.Grow(out, 2*len(value)+2)
+	out = out[:cap(out)]
+
+	out[n] = '"'
+	for i := range len(value) {
+		n++
+		out[n], out[n+1] = value[i], '"'
+		if value[i] == '"' {
+			n++
+		}
+	}
+
+	return append(out[:n+1], '"')
 }
