@@ -46,7 +46,8 @@ type mockFeed struct {
 	mutex       sync.Mutex
 	incarnation string
 	indexes     []string
-	indexed     string                // the value of api.IndexedHeader
+	indexed     string // the value of api.IndexedHeader
+	unique      []string
 	erasures    map[int][]api.Erasure // by shard
 	refusal     http.HandlerFunc      // if set, it responds instead of the list of erasures
 	since       []string              // the resume token that each connection requested
@@ -72,7 +73,7 @@ func newMockFeed(t *testing.T) *mockFeed {
 				}
 			}
 			w.Header().Set(api.IndexedHeader, f.indexed)
-			w.Header().Set(api.UniqueHeader, api.FormatUniqueFields(nil))
+			w.Header().Set(api.UniqueHeader, api.FormatUniqueFields(f.unique))
 			fmt.Fprint(w, `{"count":100}`)
 			return
 		}

@@ -245,3 +245,40 @@ func TestRestoreCreatesIndexesAfterTheUsers(t *testing.T) {
 		}
 	}
 }
+
+func TestConstraintsAreCheckedWhileARestoreCompares(t *testing.T) {
+	t.Parallel()
+	f, target := newMockFeed(t), newRig(t, ample, ample)
+	f.unique = []string{"attributes.login"}
+	f.backUp(f.users("copy", 0, 0, 1, "old") + caughtUp(1))
+
+	steps, gateway := make(chan string, 100), rest.Routes(target.service)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		switch {
+		case q.URL.Path == "/admin/unique/attributes.login":
+			steps <- "create"
+			_ = json.NewEncoder(w).Encode(api.IndexChange{Applied: true, Revision: 1})
+			return
+		case q.URL.Path == "/admin/indexes":
+			steps <- "await"
+			_ = json.NewEncoder(w).Encode(withConstraint(1, api.ConstraintVerified))
+			return
+		case q.URL.Query().Has("after"):
+			steps <- "compare"
+		case isWrite(q):
+			steps <- "write"
+		}
+		gateway.ServeHTTP(w, q)
+	}))
+	expectRun(t, 0, "attributes.login is unique", "restore", f.dir, "--gateway", proxy.URL)
+	proxy.Close()
+	close(steps)
+
+	got := ""
+	for step := range steps {
+		got += " " + step
+	}
+	if want := " write create compare await"; got != want {
+		t.Errorf("got the steps%s, want%s", got, want)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -93,19 +94,37 @@ func constraintCommand(field, flags string) string {
 	return fmt.Sprintf("%s index create %s --unique %s", proc.Program(), progress.Printable(shell.Quote(field)), flags)
 }
 
-// createConstraints creates the unique constraints that the backup has recorded for the restored time, and waits for
-// their checks. It fails if users violate one. Like createIndexes, it prints the command for one that it cannot create
-// or wait for.
-func createConstraints(ctx context.Context, j job, resume string) (failure error) {
-	gateway, err := httpapi.New(j.flags.Flags, command.ChangeTimeout) // unlike job.gateway, it reads no private values
-	if err != nil {
-		return err
-	}
-	gateway = httpapi.WithContext(ctx, gateway)
+// check is the request to create a unique constraint, which the nodes then check.
+type check struct {
+	gateway  httpapi.Client // unlike job.gateway, it reads no private values
+	field    string
+	revision uint64
+	err      error
+}
+
+// createConstraints creates the unique constraints that the backup has recorded for the restored time.
+func createConstraints(ctx context.Context, j job) (checks []check) {
+	gateway, failure := httpapi.New(j.flags.Flags, command.ChangeTimeout)
 
 	for _, field := range manifest.IndexesAt(j.plan.Manifest, j.plan.At).Unique {
+		c := check{gateway: httpapi.WithContext(ctx, gateway), field: field, err: failure}
+		if c.err == nil {
+			change, err := httpapi.CreateConstraint(c.gateway, field)
+			c.revision, c.err = change.Revision, err
+		}
+		checks = append(checks, c)
+	}
+
+	return checks
+}
+
+// awaitConstraints waits for the checks of constraints, and fails if users violate one. Like createIndexes, it prints
+// the command for one that it could not create or wait for.
+func awaitConstraints(ctx context.Context, j job, checks []check, resume string) (failure error) {
+	for _, c := range checks {
+		field := c.field
 		create := constraintCommand(field, targetFlags(j))
-		status, err := makeUnique(gateway, j, field)
+		status, err := awaitCheck(c, j.Log)
 
 		switch {
 		case ctx.Err() != nil:
@@ -117,7 +136,7 @@ func createConstraints(ctx context.Context, j job, resume string) (failure error
 			fmt.Fprintf(j.text, "%s is unique\n", progress.Printable(field))
 			j.summary.Unique = append(j.summary.Unique, field)
 		default:
-			fmt.Fprint(j.text, constraint.Describe(constraint.Explain(gateway, status)))
+			fmt.Fprint(j.text, constraint.Describe(constraint.Explain(c.gateway, status)))
 			fmt.Fprintf(j.text, "All of them were restored, and new duplicates are refused. Change or delete users "+
 				"until each value has one, and then run\n  %s\n", create)
 			err = fmt.Errorf("the listed users violate the constraint on %s", progress.Printable(field))
@@ -128,20 +147,21 @@ func createConstraints(ctx context.Context, j job, resume string) (failure error
 	return failure
 }
 
-// makeUnique creates a constraint, and returns the result of its check.
-func makeUnique(gateway httpapi.Client, j job, field string) (status api.ConstraintStatus, err error) {
-	change, err := httpapi.CreateConstraint(gateway, field)
-	if err != nil {
-		return status, err
+// awaitCheck returns the result of a check.
+func awaitCheck(c check, log io.Writer) (status api.ConstraintStatus, err error) {
+	if c.err != nil {
+		return status, c.err
 	}
 
-	display := progress.Start(j.Log)
+	display := progress.Start(log)
 	defer progress.Stop(display)
 
-	status, err = httpapi.AwaitConstraint(gateway, field, change.Revision, command.StallTimeout,
+	update := progress.Update{Phase: "checking", Unit: "users"}
+	status, err = httpapi.AwaitConstraint(c.gateway, c.field, c.revision, command.StallTimeout,
 		func(s api.ConstraintStatus) {
-			progress.Set(display, progress.Update{Phase: "checking", Unit: "users", Done: int64(s.Walked),
-				Total: int64(s.Users)})
+			update.Done, update.Total = int64(s.Walked), int64(s.Users)
+			update.Resumed = cmp.Or(update.Resumed, update.Done) // the check has had a head start
+			progress.Set(display, update)
 		})
 	if err == nil && status.State == api.ConstraintOff {
 		err = errors.New("the constraint has been dropped meanwhile")
