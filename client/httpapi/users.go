@@ -113,7 +113,7 @@ func ScanTimeout(ctx context.Context) time.Duration {
 
 // ListUsers returns one page of users. It does not retry, so that the caller can ask for a smaller page.
 func ListUsers(c Client, query url.Values) (Page[jsontext.Value], error) {
-	page, err := RequestPage[jsontext.Value](c, query)
+	page, err := pageOf[jsontext.Value](send(c, listRequest(c, query, true)))
 	if err == nil {
 		err = DecodePage(c, &page)
 	}
@@ -121,22 +121,24 @@ func ListUsers(c Client, query url.Values) (Page[jsontext.Value], error) {
 	return page, err
 }
 
-// RequestPage is like ListUsers, but leaves the users to DecodePage, so that the caller can first ask for the next page.
+// RequestPage is like ListUsers, but leaves the users to DecodePage, so that the caller can first ask for the next one.
 func RequestPage[U api.User | jsontext.Value](c Client, query url.Values) (Page[U], error) {
-	return pageOf[U](send(c, request{method: http.MethodGet, path: usersURL(c, "", query),
-		mayScan: api.IsGeneral(query), once: true}))
+	return pageOf[U](send(c, listRequest(c, query, true)))
 }
 
 // ReadUsers returns the users that a query selects, and the cursor of the next page if there is one. Unlike ListUsers,
 // it decodes the users and retries after temporary failures.
 func ReadUsers(c Client, query url.Values) (users []api.User, next string, err error) {
-	page, err := pageOf[api.User](send(c, request{method: http.MethodGet, path: usersURL(c, "", query),
-		mayScan: api.IsGeneral(query)}))
+	page, err := pageOf[api.User](send(c, listRequest(c, query, false)))
 	if err == nil {
 		err = DecodePage(c, &page)
 	}
 
 	return page.Users, page.Next, err
+}
+
+func listRequest(c Client, query url.Values, once bool) request {
+	return request{method: http.MethodGet, path: usersURL(c, "", query), mayScan: api.IsGeneral(query), once: once}
 }
 
 // DecodePage sets the users of a page from RequestPage, and passes on what the gateway says about the query.

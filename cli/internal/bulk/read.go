@@ -24,8 +24,8 @@ const MaxPageUsers = 1000
 // the 8 KiB that proxies allow.
 const MaxLookup = 50
 
-// On a fast network, gzip takes longer than sending the bytes that it saves. An address does not tell the speed, because
-// even loopback may lead to a tunnel. So pages are uncompressed only while they have been arriving faster than
+// On a fast network, gzip takes longer than sending the bytes that it saves. An address does not tell the speed,
+// because even loopback may lead to a tunnel. So pages are uncompressed only while they have been arriving faster than
 // minPlainRate on average, counted from each request to its last byte. Doing without gzip can therefore not slow a
 // reader below that rate, by more than one page.
 const (
