@@ -57,7 +57,7 @@ type flags struct {
 
 	ReadDuration    time.Duration `help:"How long reads are measured instead. Unlike writes, they need no time for compactions." placeholder:"DURATION"`
 	CounterDuration time.Duration `help:"How long the counter is measured in a round." default:"1m"`
-	CounterPool     int           `help:"How many of the counter's callers PostgreSQL serves at a time. The others wait in the client instead of for the row's lock, which can be faster." default:"16"`
+	CounterPool     int           `help:"How many of the counter's callers PostgreSQL serves at a time. The others wait in the client instead of for the row's lock, which is faster." default:"1"`
 
 	SyncDelay string `help:"Emulate a slow disk by adding this time, such as 2ms, to each durable write of every server." placeholder:"DURATION"`
 
