@@ -253,7 +253,7 @@ type updateFlags struct {
 // dottedKey matches a key that looks like a path, unlike the URLs that some systems use as keys.
 var dottedKey = regexp.MustCompile(`^\w+(\.\w+)+$`)
 
-// operatorKey matches a key that is an update operator in MongoDB.
+// operatorKey matches a key that is an update operator in document stores.
 var operatorKey = regexp.MustCompile(`("\$(?:inc|push|addToSet|pull)")\s*:`)
 
 // warnOfAttributes names likely slips in --attributes. They are no errors, because released scripts may rely on them.
