@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/vmihailenco/msgpack/v5/msgpcode"
+
 	"tandem/wire"
 )
 
@@ -33,6 +35,9 @@ func tapFrames(b []byte, contacted chan<- struct{}) []byte {
 			break
 		}
 		kind := wire.Kind(b[kindAt])
+		if b[wire.HeadSize] == msgpcode.Array16 { // a header of three bytes, for 16 elements or more
+			kind = wire.Kind(b[kindAt+2])
+		}
 		if !slices.Contains(upkeep, kind) || (kind == wire.LeasePing && isUrged(b[wire.HeadSize:size])) {
 			select {
 			case contacted <- struct{}{}:

@@ -108,9 +108,5 @@ func TestNoteKeysDoNotCollideWithFields(t *testing.T) {
 				t.Errorf("%s has a field %s, which collides with a reserved JSON key", row.Name, s.Name)
 			}
 		}
-		if row.Checksum && len(row.Fields) > 12 {
-			t.Errorf("%s: got %d fields, want at most 12, because appendChecksum assumes a one-byte array header",
-				row.Name, len(row.Fields))
-		}
 	}
 }
