@@ -136,7 +136,7 @@ func TestREADMEExamples(t *testing.T) {
 	wanted := []string{"201 Created", `[{"id":"mary","name":"Mary Fairfax","email":"mary@fairfax.example","group":7}]`,
 		`{"count":1}`, `{"status":201,`, "204 No Content", `"ready":true`, "0 created, 0 changed, 1 skipped, 0 rejected",
 		"1 valid, 0 rejected", `"attributes":{"role":"admin","address":{"city":"London"}},"meta":{"etag":`,
-		`"attributes":{"role":"admin","address":{"city":"London"}}}]`, `{"status":200,"id":"mary"`}
+		`"attributes":{"role":"admin","address":{"city":"London"},"credits":15,"roles":["editor"]}}]`, `{"status":200,"id":"mary"`}
 	if !containsAll(all, wanted) {
 		t.Errorf("got\n%s\nwant each of %q", all, wanted)
 	}
