@@ -46,8 +46,11 @@ func (restoreFlags) Help() string {
 
 // Validate is called by kong.
 func (flags restoreFlags) Validate() error {
+	hasSelection := len(flags.ID)+len(flags.IDsFrom)+len(flags.Fields) > 0
+	needsOverwrite := hasSelection || flags.Prune || flags.Private
+
 	switch {
-	case !flags.Overwrite && (flags.Prune || flags.Private || len(flags.ID)+len(flags.IDsFrom)+len(flags.Fields) > 0):
+	case needsOverwrite && !flags.Overwrite:
 		return errors.New("--id, --ids-from, --fields, --prune and --private need --overwrite")
 	case flags.Prune && len(flags.Fields) > 0:
 		return errors.New("--prune and --fields cannot be combined, because --fields deletes no user")

@@ -275,7 +275,8 @@ func warnOfAttributes(parsed *kong.Context, object jsonObject, log io.Writer) {
 func (flags updateFlags) Run(std command.Streams, parsed *kong.Context, user *userCommands,
 	gateway httpapi.Client) error {
 	hasOperation := len(flags.Increment)+len(flags.Add)+len(flags.Remove) > 0
-	if flags.Name == nil && flags.Email == nil && flags.Group == nil && flags.Attributes == "" && !hasOperation {
+	setsField := flags.Name != nil || flags.Email != nil || flags.Group != nil
+	if !setsField && !hasOperation && flags.Attributes == "" {
 		return errors.New("nothing to change: give --name, --email, --group, --attributes, --increment, --add or --remove")
 	}
 

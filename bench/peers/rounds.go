@@ -31,7 +31,9 @@ type plan struct {
 // runRounds measures every system once in each round, under one load.
 func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]loop.Sample, error) {
 	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool {
-		return s.FailoverOnly || (load.SignUps && !s.UniqueEmails) || (load.Counter && !s.Increments)
+		lacksSignUps := load.SignUps && !s.UniqueEmails
+		lacksCounter := load.Counter && !s.Increments
+		return s.FailoverOnly || lacksSignUps || lacksCounter
 	})
 	p.Site.UniqueEmails = load.SignUps
 	limit := allowance + 4*load.Duration + load.ReadDuration

@@ -1,5 +1,5 @@
 // Package edit computes attributes from the stored ones: it increments numbers, and adds and removes the elements of
-// arrays (rule R122). Whoever receives a write runs [Check] on its edits, and its leader runs [Apply].
+// arrays (rule R122). Clients, gateways and nodes run [Check] on the edits of a write, and the leader runs [Apply].
 package edit
 
 import (
@@ -47,9 +47,10 @@ func Apply(stored string, edits []shard.Edit, uniques ...search.UniqueField) (st
 			given := elementsOf(e.Value)
 			all := slices.Concat(given, elementsOf(at.value))
 			for _, u := range uniques {
-				for i := 0; u.Path == e.Path && shard.HasOption(u.Field, shard.IgnoreCase) && i < len(all); i++ {
+				ignoresCase := u.Path == e.Path && shard.HasOption(u.Field, shard.IgnoreCase)
+				for i := 0; ignoresCase && i < len(all); i++ {
 					if text, err := jsontext.AppendUnquote(nil, all[i].text); err == nil {
-						all[i].key = "~" + unique.Canonical(shard.IgnoreCase, string(text), 0) // no other key begins so
+						all[i].key = "~" + unique.Canonical(shard.IgnoreCase, string(text), 0) // only these keys have a ~
 					}
 				}
 			}
@@ -65,7 +66,7 @@ func Apply(stored string, edits []shard.Edit, uniques ...search.UniqueField) (st
 	return result, nil
 }
 
-// place is where a path leads in attributes or a patch: to its end, to a missing key, or to a value that is no object.
+// place is where a path leads in attributes or a patch: to its end, to a missing key, or to a value of another type.
 type place struct {
 	before, after string // the text around the value; before ends with the value's key, even if that is missing
 	value         string // "" if the key is missing
@@ -79,22 +80,24 @@ func locate(text, path string) place {
 		var wanted string
 		wanted, at.rest, _ = strings.Cut(at.rest, search.PathSeparator)
 
-		// Unless a member has the key, the place is after the last one.
 		object := at.value
-		before := object[:len(object)-1] + "," + wanted + ":"
-		if !attributes.HasMember(object) {
-			before = "{" + wanted + ":"
-		}
-		value, after := "", "}"
-
+		var before, value, after string
 		for members := object; value == "" && attributes.HasMember(members); {
 			name, afterName := attributes.Next(members)
 			var candidate string
 			candidate, members = attributes.Next(afterName)
 			if name == wanted {
-				before = strings.TrimSuffix(object, afterName) + ":"
+				before = object[:len(object)-len(afterName)+len(":")]
 				value, after = candidate, members
 			}
+		}
+
+		// A missing key goes after the last member.
+		switch {
+		case value == "" && attributes.HasMember(object):
+			before, after = object[:len(object)-1]+","+wanted+":", "}"
+		case value == "":
+			before, after = "{"+wanted+":", "}"
 		}
 		at = place{before: at.before + before, value: value, after: after + at.after, rest: at.rest}
 	}
@@ -156,8 +159,8 @@ func digitsOf(d *apd.Decimal) int64 {
 	return max(d.NumDigits()+max(exponent, 0), -exponent)
 }
 
-// element is an element of an array. Two have the same key if they are the same JSON value, however their members are
-// ordered, and their numbers of up to maxDigits spelt.
+// element is an element of an array. Two have the same key if they are the same JSON value. The order of members
+// does not matter, nor does the spelling of a number with up to maxDigits.
 type element struct{ text, key string }
 
 // elementsOf splits an array in normal form, and finds none in a missing or null value. RFC 8785's canonical form would

@@ -22,7 +22,8 @@ func Check(edits []shard.Edit, patch string) *attributes.Fault {
 	size := len(patch)
 	for i, e := range edits {
 		size += len(e.Path) + len(e.Value)
-		alone, fault := attributes.Normalize([]byte(nest(e.Path, e.Value)))
+		nested := nest(e.Path, e.Value)
+		normal, fault := attributes.Normalize([]byte(nested))
 
 		var reason string
 		switch {
@@ -32,7 +33,7 @@ func Check(edits []shard.Edit, patch string) *attributes.Fault {
 			reason = attributes.TooLarge
 		case fault != nil:
 			reason = fault.Reason
-		case alone != nest(e.Path, e.Value):
+		case normal != nested:
 			reason = "expected JSON without white space or optional escapes"
 		case e.Op == shard.Increment && typeOf(e.Value) != "a number":
 			reason = "expected a number, found " + typeOf(e.Value)
@@ -95,7 +96,7 @@ func FirstNamed(c *shard.Change, keys []string) string {
 }
 
 // Digest returns the shard.Entry.Edits of a write. It does not depend on the order of the edits, because a client may
-// encode a map anew for each attempt.
+// encode a map again for each attempt.
 func Digest(edits []shard.Edit) (digest uint32) {
 	if len(edits) == 0 {
 		return 0
