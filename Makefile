@@ -245,8 +245,8 @@ e2e: deps build-release ## run the end-to-end tests, which start real processes 
 	@go test -count=1 -tags openapi -run . -parallel $$(($$(nproc) + 1)) -timeout 30m $(TESTFLAGS) ./bench/e2e
 
 # These packages import the clients of etcd and NATS, but not their servers, which take minutes to compile.
-peers-test: ## run the unit tests of the comparison with PostgreSQL, etcd and NATS; TESTFLAGS=go test flags
-	@$(PEERS_GO) test $(COMMON_FLAGS) $(TESTFLAGS) ./measure ./system
+peers-test: build ## run the tests of the comparison with PostgreSQL, etcd and NATS; TESTFLAGS=go test flags
+	@$(PEERS_GO) test $(COMMON_FLAGS) -count=1 $(TESTFLAGS) . ./measure ./system
 
 manifest-test: ## check the Kubernetes manifest against the API's types, and the compose files with current Compose's loader
 	@$(TOOLS_GO) test $(COMMON_FLAGS) -count=1 -vet=off .

@@ -45,13 +45,13 @@ const (
 
 type flags struct {
 	Systems []string `help:"Systems to compare. tandem uses REST. tandem-direct uses the Go client without the gateway, and like postgres takes part only in the throughput. etcd-fast has a shorter election timeout, and takes no part in the throughput. nats-cas updates by a get and a conditional put, and takes part only in the updates. With postgres or --other, sign-ups with a unique email are measured too." enum:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats,nats-cas" default:"tandem,tandem-direct,postgres,etcd,etcd-fast,nats,nats-cas"`
-	Only    string   `help:"Run only one part: throughput, counter (16 callers increment one account, in tandem and postgres), failover or sickness." enum:",throughput,counter,failover,sickness" default:"" placeholder:"PART"`
+	Only    string   `help:"Run only one part: throughput, counter (16 callers increment one account, in tandem and postgres), jobs (import, export, restore, index build and login, in the same two), failover or sickness." enum:",throughput,counter,jobs,failover,sickness" default:"" placeholder:"PART"`
 	Strict  bool     `help:"Also fail if a target for the throughput, the counter or the memory is missed."`
 
-	Rounds   int           `help:"Number of rounds for the throughput and the counter." default:"5"`
-	Duration time.Duration `help:"How long each operation (update, read, create, sign-up) is measured in a round." default:"3s"`
+	Rounds   int           `help:"Number of rounds for the throughput, the counter and the jobs." default:"5"`
+	Duration time.Duration `help:"How long each operation (update, read, create, sign-up, login) is measured in a round." default:"3s"`
 	Callers  []int         `help:"Numbers of concurrent callers, each with one request in flight. Each number gets its own rounds." default:"64,256"`
-	Users    int           `help:"Number of users that are updated and read." default:"20000"`
+	Users    int           `help:"Number of users that are updated and read, and of accounts in the jobs." default:"20000"`
 	Accounts bool          `help:"Use realistic accounts of about 720 bytes, which do not compress well."`
 	Trials   int           `help:"Number of trials for each fault and each sickness." default:"3"`
 
@@ -132,7 +132,7 @@ func compare(ctx context.Context, f flags) error {
 		known = append(known, system.Other(system.DirectTandem(f.Other, f.PeersBin)))
 	}
 	for _, s := range known {
-		takesPart := map[string]bool{"": true, "throughput": !s.FailoverOnly, "counter": s.Increments,
+		takesPart := map[string]bool{"": true, "throughput": !s.FailoverOnly, "counter": s.Increments, "jobs": s.Jobs,
 			"failover": !s.ThroughputOnly, "sickness": !s.ThroughputOnly}
 		if !takesPart[f.Only] {
 			continue
@@ -149,6 +149,13 @@ func compare(ctx context.Context, f flags) error {
 		return errors.New("--systems and --only leave nothing to measure")
 	}
 
+	files, err := os.MkdirTemp(f.Dir, "jobs-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(files)
+	p.Files = files
+
 	var samples []loop.Sample
 	for _, load := range loadsOf(f) {
 		more, err := runRounds(ctx, p, load, f.Rounds)
@@ -160,7 +167,6 @@ func compare(ctx context.Context, f flags) error {
 
 	var trials []measure.Trial
 	var sick []measure.SickTrial
-	var err error
 	if includes(f, "failover") {
 		trials, err = runTrials(ctx, p, f.Trials, []string{measure.Kill, measure.Pause}, measure.Failover)
 	}
@@ -187,11 +193,15 @@ func compare(ctx context.Context, f flags) error {
 
 func includes(f flags, part string) bool { return f.Only == "" || f.Only == part }
 
-// loadsOf returns the loads of the counter and of the throughput. Sign-ups need a rival that has unique emails too, and
-// accounts, because small users share one email.
+// loadsOf returns the loads of the counter, the jobs and the throughput. Sign-ups need a rival that has unique emails
+// too, and accounts, because small users share one email.
 func loadsOf(f flags) (loads []measure.Load) {
 	if includes(f, "counter") {
 		loads = append(loads, measure.Load{Callers: measure.CounterCallers, Duration: f.CounterDuration, Counter: true})
+	}
+	if includes(f, "jobs") {
+		loads = append(loads, measure.Load{Callers: 1, Users: f.Users, Duration: f.Duration, Jobs: true},
+			measure.Load{Callers: 1, Users: f.Users, Jobs: true, Restore: true})
 	}
 	if !includes(f, "throughput") {
 		return loads

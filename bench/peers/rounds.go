@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -23,6 +24,7 @@ const allowance = 5 * time.Minute
 type plan struct {
 	Systems  []system.System
 	Site     system.Site // each cluster gets a new directory below Site.Dir
+	Files    string      // a directory for the files of the jobs, which outlast a cluster
 	Progress io.Writer
 
 	ClientEnv []string // gives a System.Program the settings that the other clients have in this process
@@ -33,10 +35,14 @@ func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]lo
 	systems := slices.DeleteFunc(slices.Clone(p.Systems), func(s system.System) bool {
 		lacksSignUps := load.SignUps && !s.UniqueEmails
 		lacksCounter := load.Counter && !s.Increments
-		return s.FailoverOnly || lacksSignUps || lacksCounter
+		lacksJobs := load.Jobs && !s.Jobs
+		return s.FailoverOnly || lacksSignUps || lacksCounter || lacksJobs
 	})
-	p.Site.UniqueEmails = load.SignUps
+	p.Site.UniqueEmails = load.SignUps || (load.Jobs && !load.Restore) // a restore must bring the constraint along
 	limit := allowance + 4*load.Duration + load.ReadDuration
+	if load.Jobs {
+		limit += time.Duration(load.Users) * time.Millisecond
+	}
 
 	var all []loop.Sample
 	for round := range rounds {
@@ -44,9 +50,12 @@ func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]lo
 			var samples []loop.Sample
 			err := withCluster(ctx, s, p.Site, limit, func(ctx context.Context, c system.Cluster, dir string) (err error) {
 				load.UpdatesOnly, load.Dir = s.UpdatesOnly, dir
-				if s.Program != "" {
+				switch {
+				case load.Jobs:
+					samples, err = measure.Jobs(ctx, c, load, filepath.Join(p.Files, s.Name))
+				case s.Program != "":
 					samples, err = measure.ThroughputOf(ctx, s.Program, p.ClientEnv, system.DirectURL(p.Site), c, load)
-				} else {
+				default:
 					samples, err = measure.Throughput(ctx, c, load)
 				}
 				return err
@@ -63,7 +72,11 @@ func runRounds(ctx context.Context, p plan, load measure.Load, rounds int) ([]lo
 					sample.Operation = measure.SignUp
 				}
 				all = append(all, sample)
-				line += fmt.Sprintf(" %.0f %ss/s", sample.Rate, sample.Operation)
+				if load.Jobs {
+					line += fmt.Sprintf(" %s %.3g s", sample.Operation, 1/sample.Rate)
+				} else {
+					line += fmt.Sprintf(" %.0f %ss/s", sample.Rate, sample.Operation)
+				}
 			}
 			fmt.Fprintln(p.Progress, line)
 		}

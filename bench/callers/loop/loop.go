@@ -150,7 +150,7 @@ func call(ctx context.Context, p phase, i int, began time.Time) tally {
 			user = i + callers*rand.IntN(owned)
 			p.versions[user]++
 			version = p.versions[user]
-		case Read:
+		case Read, Login:
 			user = rand.IntN(len(p.versions))
 			version = p.versions[user]
 		case Increment:

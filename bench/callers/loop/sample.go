@@ -2,6 +2,7 @@ package loop
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"math"
@@ -120,4 +121,19 @@ func readUsage(servers []int) (usage, error) {
 		return u, fmt.Errorf("read the peak memory: %w", err)
 	}
 	return u, nil
+}
+
+// Settle waits for up to 25 s until the servers use under a fifth of a core, so that the compactions or the replay of
+// earlier work do not count towards a measurement.
+func Settle(ctx context.Context, servers []int) {
+	const period = 250 * time.Millisecond
+	unix.Sync()
+	for range 100 {
+		before, _ := readUsage(servers) // if a server has exited, the measurement fails
+		time.Sleep(period)
+		after, _ := readUsage(servers)
+		if after.serverCPU-before.serverCPU < period/5 || ctx.Err() != nil {
+			return
+		}
+	}
 }

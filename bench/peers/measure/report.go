@@ -49,6 +49,7 @@ type Report struct {
 	Setup      Setup               `json:"setup"`
 	Throughput []ThroughputSummary `json:"throughput,omitempty"`
 	Counter    []ThroughputSummary `json:"counter,omitempty"`
+	Jobs       []ThroughputSummary `json:"jobs,omitempty"`
 	Targets    []Target            `json:"targets,omitempty"`
 	Failover   []FailoverSummary   `json:"failover,omitempty"`
 	Samples    []loop.Sample       `json:"samples,omitempty"`
@@ -111,6 +112,10 @@ func NewReport(setup Setup, samples []loop.Sample, trials []Trial) Report {
 
 	r.Counter = summarizeLoad(setup.Systems, samples, loop.Increment, CounterCallers)
 	r.Targets = append(r.Targets, counterTargets(r.Counter, setup.SyncDelay)...)
+
+	for _, job := range []string{importJob, exportJob, restoreJob, indexJob, loop.Login} {
+		r.Jobs = append(r.Jobs, summarizeLoad(setup.Systems, samples, job, 1)...)
+	}
 
 	for _, fault := range []string{Kill, Pause} {
 		for _, s := range setup.Systems {
@@ -256,6 +261,11 @@ func Text(r Report) string {
 		fmt.Fprintf(w, "PostgreSQL serves %d at a time. Each round without failures ended with the exact balance.\n",
 			r.Setup.CounterPool)
 		writeThroughput(w, r.Counter)
+	}
+	if len(r.Jobs) > 0 {
+		fmt.Fprintf(w, "\nJobs: %d accounts, and one caller's login; medians of %d; above a ratio of 1, Tandem is faster\n",
+			r.Setup.Users, r.Setup.Rounds)
+		writeJobs(w, r.Jobs)
 	}
 	if len(r.Targets) > 0 {
 		fmt.Fprint(w, "\nTargets; of the direct transport unless they name REST\n")

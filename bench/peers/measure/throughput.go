@@ -25,6 +25,8 @@ type Load struct {
 	Accounts bool
 	SignUps  bool // measure only creates, on a cluster with unique emails
 	Counter  bool // measure only increments of one account
+	Jobs     bool // measure only the jobs
+	Restore  bool // of the jobs, measure the restore, which needs a cluster of its own
 
 	ReadDuration time.Duration // 0 for Duration
 	UpdatesOnly  bool

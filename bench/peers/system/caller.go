@@ -49,7 +49,14 @@ func CallersOf(clients []Client, merges bool) []loop.Caller {
 				return client.Update(ctx, u.ID, value)
 			}
 
-			got, err := client.Read(ctx, u.ID)
+			key := u.ID
+			if operation == loop.Login {
+				key = "?email=" + u.Email
+			}
+			got, err := client.Read(ctx, key)
+			if operation == loop.Login {
+				got = bytes.Trim(got, "[]") // Tandem returns a list of one user
+			}
 			if err == nil && !bytes.Equal(got, value) {
 				return fmt.Errorf("got %s, want %s", got, value)
 			}

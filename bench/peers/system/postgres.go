@@ -34,6 +34,7 @@ const (
 	createSQL = `INSERT INTO users VALUES ($1, $2, $3, $4, $5)`
 	updateSQL = `UPDATE users SET name = $2, email = $3, "group" = $4, attributes = attributes || $5 WHERE id = $1`
 	readSQL   = `SELECT id, name, email, "group", attributes FROM users WHERE id = $1`
+	loginSQL  = `SELECT id, name, email, "group", attributes FROM users WHERE email = $1`
 
 	// It returns only the balance, while Tandem returns the whole account.
 	incrementSQL = `UPDATE users
@@ -53,11 +54,13 @@ func Postgres(bin string) System {
 		bin = filepath.Dir(slices.Max(installed))
 	}
 	return System{Name: "postgres", Binary: filepath.Join(bin, "postgres"), Start: startPostgres, ThroughputOnly: true,
-		UniqueEmails: true, Increments: true,
+		UniqueEmails: true, Increments: true, Jobs: true,
 		Remedy: "install the package postgresql, set --postgres-bin, or leave it out of --systems"}
 }
 
 type postgresCluster struct {
+	bin          string // the prefix of its programs' paths
+	at           Site
 	primary      *pgxpool.Pool
 	readers      chan struct{} // has an element for each read in flight
 	incrementers chan struct{} // likewise
@@ -109,7 +112,7 @@ func startPostgres(ctx context.Context, binary string, at Site) (_ Cluster, proc
 		}
 	}
 
-	c := postgresCluster{primary: pools[0], readers: make(chan struct{}, postgresReaders)}
+	c := postgresCluster{bin: bin, at: at, primary: pools[0], readers: make(chan struct{}, postgresReaders)}
 	c.incrementers = make(chan struct{}, cmp.Or(at.CounterPool, postgresConnections))
 	err = Await(ctx, processes, func(ctx context.Context) error { return c.primary.QueryRow(ctx, standbySQL).Scan() })
 	if err == nil {
@@ -177,10 +180,15 @@ func (c postgresCluster) send(ctx context.Context, operation string, u loop.User
 		<-c.incrementers
 		return err
 	}
-	if operation == loop.Read {
+	if operation == loop.Read || operation == loop.Login {
+		sql, key := readSQL, u.ID
+		if operation == loop.Login {
+			sql, key = loginSQL, u.Email
+		}
+
 		var got loop.User
 		c.readers <- struct{}{}
-		err := c.primary.QueryRow(ctx, readSQL, u.ID).Scan(&got.ID, &got.Name, &got.Email, &got.Group, &got.Attributes)
+		err := c.primary.QueryRow(ctx, sql, key).Scan(&got.ID, &got.Name, &got.Email, &got.Group, &got.Attributes)
 		<-c.readers
 		got.Attributes = withoutPadding(got.Attributes)
 		return cmp.Or(err, loop.Check(got, u))

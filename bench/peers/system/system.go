@@ -39,6 +39,7 @@ type System struct {
 	UpdatesOnly    bool // skip reads and creates, because only its updates set it apart from another system
 	UniqueEmails   bool // it supports Site.UniqueEmails
 	Increments     bool // its callers support loop.Increment
+	Jobs           bool // its cluster is Operated, and its callers support loop.Login
 
 	// Program, if set, runs the throughput rounds in a process of its own.
 	Program string

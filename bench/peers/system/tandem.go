@@ -23,7 +23,7 @@ const tandemShards = 24
 // Tandem returns Tandem with its default settings, using the binaries in the directory bin.
 func Tandem(bin string) System {
 	return System{Name: "tandem", Binary: filepath.Join(bin, "tandem"), Start: startTandem, UniqueEmails: true,
-		Increments: true}
+		Increments: true, Jobs: true}
 }
 
 // DirectTandem is Tandem, called through its Go client without the gateway. peersBin has the program that does so.
@@ -31,6 +31,7 @@ func DirectTandem(bin, peersBin string) System {
 	s := Tandem(bin)
 	s.Name, s.Program = "tandem-direct", filepath.Join(peersBin, "direct")
 	s.ThroughputOnly, s.Increments = true, false
+	s.Jobs = false
 	return s
 }
 
@@ -38,7 +39,7 @@ func DirectTandem(bin, peersBin string) System {
 func Other(s System) System {
 	s.Name = strings.Replace(s.Name, "tandem", "other", 1)
 	s.Remedy = "--other must be the bin directory of a build"
-	s.Increments = false // the other build may be older than they are
+	s.Increments, s.Jobs = false, false // the other build may be older than they are
 	return s
 }
 
@@ -52,8 +53,9 @@ func DirectURL(at Site) string {
 }
 
 type tandemCluster struct {
-	at   Site
-	pids []int // the pids of the nodes, then that of the gateway
+	binary string
+	at     Site
+	pids   []int // the pids of the nodes, then that of the gateway
 }
 
 // replica is an element of a node's response to SHARDS.
@@ -83,7 +85,7 @@ func startTandem(ctx context.Context, binary string, at Site) (Cluster, []Proces
 		return nil, processes, err
 	}
 
-	c := tandemCluster{at: at}
+	c := tandemCluster{binary: binary, at: at}
 	for _, name := range []string{"db-0", "db-1", "db-2", "gateway"} {
 		text, err := os.ReadFile(filepath.Join(at.Dir, name+".pid"))
 		if err != nil {
