@@ -20,13 +20,13 @@ type Settings struct {
 	MetricsListen string   `name:"metrics-listen" help:"Additional address that serves only /readyz and /metrics, without TLS." placeholder:"HOST:PORT"`
 	Data          string   `help:"Directory for the snapshot file. Ignored with --kafka." placeholder:"DIR"`
 	SnapshotEvery int      `name:"snapshot-every" help:"Number of events after which the changed users are saved in a snapshot." default:"100"`
-	Cluster       string   `help:"Cluster name. The certificates in --certs must be issued for this cluster." default:"tandem"`
-	AllowedHosts  []string `name:"allowed-hosts" help:"Comma-separated host names by which clients other than gateways may address an aggregator without --certs. IP addresses, names without dots and the host of --listen are always allowed." placeholder:"NAME"`
-	Health        bool     `help:"Query /readyz of the aggregator at --listen, and exit with 0 if it is ready or 1 if not." env:"-"`
+	Cluster       string   `help:"Cluster name." default:"tandem"`
+	AllowedHosts  []string `name:"allowed-hosts" help:"Further host names by which clients may address an aggregator without --certs, comma-separated." placeholder:"NAME"`
+	Health        bool     `help:"Exit with 0 if the aggregator at --listen is ready, and with 1 otherwise." env:"-"`
 
 	Feed       httpapi.Flags    `embed:""`
 	Kafka      kafka.Flags      `embed:""`
-	KafkaTopic string           `name:"kafka-topic" help:"Compacted topic for the snapshots. It is created if it is missing." default:"Users"`
+	KafkaTopic string           `name:"kafka-topic" help:"Compacted topic for the snapshots; created if missing." default:"Users"`
 	TLS        certs.Settings   `embed:""`
 	Log        proc.LogSettings `embed:""`
 }

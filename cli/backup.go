@@ -35,13 +35,13 @@ type backupCommands struct {
 
 // backupFlags are the flags of "tandem backup DIR".
 type backupFlags struct {
-	Dir      backupDir     `arg:"" help:"Directory of the backup. It is created if necessary."`
+	Dir      backupDir     `arg:"" help:"Directory of the backup."`
 	Follow   bool          `help:"Keep running and save every change, until SIGINT, SIGTERM or SIGHUP." env:"-"`
 	Interval time.Duration `help:"With --follow, how often the received changes are committed to disk." default:"10s" env:"-"`
 	Wait     time.Duration `help:"How long to wait for an unavailable gateway or shard before giving up. With --follow there is no limit." default:"30s" env:"-"`
-	Keep     keepPeriod    `help:"Keep this much of the past restorable, such as 36h or 7d, and prune what is older. That takes a new copy about once in each such period. By default nothing is pruned." placeholder:"DURATION" env:"-"`
+	Keep     keepPeriod    `help:"Keep this much of the past restorable, such as 36h or 7d, and prune what is older. By default nothing is pruned." placeholder:"DURATION" env:"-"`
 
-	MetricsListen string `name:"metrics-listen" help:"With --follow, the address that serves /metrics with the newest restorable time, without TLS." placeholder:"HOST:PORT" env:"-"`
+	MetricsListen string `name:"metrics-listen" help:"With --follow, the address that serves /metrics, without TLS." placeholder:"HOST:PORT" env:"-"`
 }
 
 // keepPeriod is the value of --keep or --max-age.
@@ -55,7 +55,7 @@ func parseKeepPeriod(text string) (keepPeriod, error) {
 // verifyFlags are the flags of "tandem backup verify".
 type verifyFlags struct {
 	Dir    string  `arg:"" help:"Directory of the backup."`
-	CopyTo *string `name:"copy-to" help:"First copy the backup to this new directory, and check that copy. A running backup does not disturb it." placeholder:"DIR" env:"-"`
+	CopyTo *string `name:"copy-to" help:"First copy the backup to this new directory, and check that copy." placeholder:"DIR" env:"-"`
 }
 
 const backupExitHelp = "Exit code: 0 done, 1 refused (such as a directory that is in use or belongs to another " +

@@ -20,12 +20,12 @@ import (
 type devFlags struct {
 	Dir    string `help:"Directory for data and logs. The default is tandem/dev in XDG_DATA_HOME, or in ~/.local/share." env:"TANDEM_DEV_DIR" placeholder:"DIR"`
 	HTTP   string `name:"http" help:"Address on which the gateway serves REST." default:"127.0.0.1:8080" env:"-"`
-	Nodes  int    `help:"Number of nodes that the cluster is created with, at least 3. Give the same number at every start." default:"3" env:"-"`
-	Port   int    `help:"Port of the first node. The others use the following ports." default:"7400" env:"-"`
-	Detach bool   `help:"Exit once the cluster is ready, and leave it running. A process that exits is then not restarted." xor:"mode" env:"-"`
+	Nodes  int    `help:"Number of nodes, at least 3. Give the same number at every start." default:"3" env:"-"`
+	Port   int    `help:"First of the nodes' consecutive ports." default:"7400" env:"-"`
+	Detach bool   `help:"Exit once the cluster is ready, and leave it running." xor:"mode" env:"-"`
 	Stop   bool   `help:"Stop the cluster that runs in the directory." xor:"mode" env:"-"`
 
-	EventRetention string `name:"event-retention" help:"How long the nodes keep every write for the change feed, such as 24h, or \"forever\". 0 deletes the stored events. The default is the last value given, at first 0; with aggregators it is forever." placeholder:"DURATION" env:"-"`
+	EventRetention string `name:"event-retention" help:"How long the nodes keep every write for the change feed, such as 24h, or \"forever\". 0 deletes the stored events. It is remembered, and is forever with aggregators." placeholder:"DURATION" env:"-"`
 	dev.Flags
 	command.SummaryFlags
 }

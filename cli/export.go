@@ -31,9 +31,9 @@ type exportFlags struct {
 	File       string `arg:"" optional:"" help:"File to write, or - for standard output." default:"-"`
 	Format     string `help:"ndjson, json (one array), csv, tsv or xlsx. The default is ndjson, unless the file's extension is one of the last three." enum:",ndjson,json,csv,tsv,xlsx" default:"" placeholder:"FORMAT"`
 	Raw        bool   `help:"Write CSV and TSV without the apostrophes that keep a spreadsheet from running values as formulas."`
-	Attributes bool   `help:"Add a column with the attributes as JSON to CSV, TSV and xlsx. JSON always has them."`
+	Attributes bool   `help:"Add a column with the attributes as JSON to CSV, TSV and xlsx."`
 	Meta       bool   `help:"Add the times when each user was created and updated, which import --keep-created reads."`
-	Private    bool   `help:"Include the private attributes, and their keys, so that an import keeps them private. The token needs the permission private." env:"-"`
+	Private    bool   `help:"Include the private attributes, which an import keeps private. The token needs the permission private." env:"-"`
 	Editable   bool   `help:"Write a table with attributes and checksums, from which import applies only what was edited." env:"-"`
 	After      string `help:"Checkpoint to resume at, as printed by an interrupted export." placeholder:"CHECKPOINT"`
 	searchFlags

@@ -29,14 +29,14 @@ func parseSoughtEmail(text string) (soughtEmail, error) {
 // searchFlags select the users of a list, a count or an export. The tag parameter names a flag's row in api.Parameters.
 // The flag for an attribute is not --attribute, because one more letter would make it another flag of these commands.
 type searchFlags struct {
-	Filter        *exactText  `parameter:"filter" help:"Only the users that match this filter, such as 'attributes.plan!=free AND group<7'. Scans, unless an index serves it." placeholder:"FILTER" env:"-"`
+	Filter        *exactText  `parameter:"filter" help:"Only the users that match this filter, such as 'attributes.plan!=free AND group<7'." placeholder:"FILTER" env:"-"`
 	Email         soughtEmail `parameter:"email" help:"Only the users with this email, ignoring ASCII case. Needs the email index, or unique emails." placeholder:"EMAIL" env:"-"`
-	Group         *decimal    `parameter:"group" help:"Only the users of this group. Needs the group index, unless another flag selects users too." placeholder:"N" env:"-"`
+	Group         *decimal    `parameter:"group" help:"Only the users of this group. By itself, it needs the group index." placeholder:"N" env:"-"`
 	Search        *exactText  `parameter:"q" help:"Only the users whose name or email contains these words, ignoring case and accents." short:"q" placeholder:"TEXT" env:"-"`
 	Where         []exactText `parameter:"attributes.*" help:"Only the users whose attribute KEY is TEXT, or is an array that contains it. Repeatable." placeholder:"KEY=TEXT" sep:"none" env:"-"`
 	CreatedAfter  *exactText  `parameter:"created_after" help:"Only the users created after this RFC 3339 time, or the start of this date in UTC." placeholder:"TIME" env:"-"`
-	CreatedBefore *exactText  `parameter:"created_before" help:"Only the users created before this RFC 3339 time, or the start of this date in UTC." placeholder:"TIME" env:"-"`
-	UpdatedAfter  *exactText  `parameter:"updated_after" help:"Only the users last updated after this RFC 3339 time, or the start of this date in UTC." placeholder:"TIME" env:"-"`
+	CreatedBefore *exactText  `parameter:"created_before" help:"Only the users created before such a time." placeholder:"TIME" env:"-"`
+	UpdatedAfter  *exactText  `parameter:"updated_after" help:"Only the users last updated after such a time." placeholder:"TIME" env:"-"`
 }
 
 // Validate is called by kong. It leaves the values to the gateway, which also rejects an empty text or time.
@@ -75,7 +75,7 @@ func showingWarnings(gateway httpapi.Client, log io.Writer) httpapi.Client {
 
 // scanFlags are the flags of a list and a count about scans.
 type scanFlags struct {
-	NoScan bool `help:"Fail instead of scanning all users for lack of an index, and say which index would serve the query." env:"-"`
+	NoScan bool `help:"Fail instead of scanning all users for lack of an index." env:"-"`
 }
 
 // withScanFlags adds the parameter of the flags to a query.

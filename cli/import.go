@@ -11,31 +11,31 @@ import (
 type importFlags struct {
 	httpapi.Flags
 	File        string   `arg:"" help:"File to read, or - for standard input."`
-	From        string   `help:"System that exported the file: auth0, firebase, keycloak, cognito, supabase, clerk, kratos, django or pocketbase. Keeps ids, names, times and all other fields, and makes credentials private." enum:",auth0,firebase,keycloak,cognito,supabase,clerk,kratos,django,pocketbase" default:"" placeholder:"SYSTEM" env:"-"`
+	From        string   `help:"System that exported the file: auth0, firebase, keycloak, cognito, supabase, clerk, kratos, django or pocketbase." enum:",auth0,firebase,keycloak,cognito,supabase,clerk,kratos,django,pocketbase" default:"" placeholder:"SYSTEM" env:"-"`
 	Format      string   `help:"ndjson, json, csv, tsv or xlsx. The default is detected from the content." enum:",ndjson,json,csv,tsv,xlsx" default:"" placeholder:"FORMAT"`
-	Encoding    string   `help:"Encoding of the file, such as windows-1252, unless it has a byte order mark. The default is UTF-8." placeholder:"NAME"`
+	Encoding    string   `help:"Encoding of the file, such as windows-1252. The default is UTF-8." placeholder:"NAME"`
 	Map         []string `help:"Where the id, name, email, group, attributes, time created or, with --from, password is: a column as in 'name=Full name', a path as in email=contact.mail, or several as in name=first+last. 'id=' ignores the file's ids. Repeatable." placeholder:"FIELD=COLUMN"`
 	Columns     []string `help:"Titles for a table that has no header, such as id,name,email." placeholder:"TITLE" env:"-"`
 	Array       string   `help:"Path of the users in a JSON document, such as data.people. The default is detected." placeholder:"PATH" env:"-"`
 	Partial     bool     `help:"Accept a file that says it is only a page of a longer list." env:"-"`
-	Model       string   `help:"Model of the accounts in a dump of Django, such as shop.user. Needed if several look like accounts." placeholder:"NAME" env:"-"`
+	Model       string   `help:"Model of the accounts in a dump of Django, such as shop.user." placeholder:"NAME" env:"-"`
 	Omit        []string `help:"Column, top-level JSON field or attribute to leave out. Repeatable." placeholder:"NAME"`
 	Public      []string `help:"Attribute to import as public, although it looks like a secret or was private. Repeatable." placeholder:"KEY" env:"-"`
-	Attributes  bool     `help:"Keep all other columns or JSON fields as attributes. One named attributes is always read."`
-	Type        []string `help:"Type of a column or top-level JSON field that becomes an attribute: number, boolean, time, json or array, as in logins=number. An array may be JSON or PostgreSQL's {a,b}. Repeatable." placeholder:"COLUMN=TYPE" env:"-"`
+	Attributes  bool     `help:"Keep all other columns or JSON fields as attributes."`
+	Type        []string `help:"Type of a column or top-level JSON field that becomes an attribute: number, boolean, time, json or array, as in logins=number. Repeatable." placeholder:"COLUMN=TYPE" env:"-"`
 	Null        []string `help:"Text that stands for no value, such as NULL. Repeatable." placeholder:"TEXT" sep:"none" env:"-"`
 	Group       *decimal `help:"Group for the users whose group is missing, empty or null." placeholder:"N" env:"-"`
 	KeepCreated bool     `help:"Give the users the creation times that export --meta wrote, or those in --map created=COLUMN."`
 	TimeZone    string   `help:"Zone of the times that have none, such as UTC, Europe/Berlin or +01:00." placeholder:"ZONE"`
 	DateOrder   string   `help:"dmy or mdy. Needed if a date is ambiguous, such as 05/04/2023." enum:",dmy,mdy" default:"" placeholder:"ORDER"`
 	Decimal     string   `help:"Decimal mark in the file: point or comma. Needed if a number is ambiguous, such as 1,200." enum:",point,comma" default:"" placeholder:"MARK"`
-	Sheet       string   `help:"Sheet to read from an xlsx file. Needed if several sheets have the columns name, email and group." placeholder:"NAME"`
-	DryRun      bool     `name:"dry-run" help:"Check the file and show its first users, without contacting the gateway. For edits, --match, --on-conflict merge, or replace with --from, read the stored users and show the differences."`
-	Match       string   `help:"Find existing users by email, or by a unique attribute such as attributes.username, instead of by id. They keep their ids, and other lines create users." placeholder:"FIELD" env:"-"`
-	OnConflict  string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, merge changes only what the file has, replace overwrites all of it but its private attributes, those for which a table has no column and, with --from, its group. The default is fail, or merge with --match and no --from. By default, a file from export --editable has its edits applied." enum:",fail,skip,merge,replace" default:"" placeholder:"MODE"`
-	TrustEdits  bool     `help:"In a file from export --editable, also apply the edits that look like accidents in a spreadsheet, such as moved cells or lost zeros." env:"-"`
+	Sheet       string   `help:"Sheet to read from an xlsx file. Needed if several have users." placeholder:"NAME"`
+	DryRun      bool     `name:"dry-run" help:"Check the file, and show its first users or what would change. Only a comparison with the stored users contacts the gateway."`
+	Match       string   `help:"Find existing users by email, or by a unique attribute such as attributes.username, instead of by id." placeholder:"FIELD" env:"-"`
+	OnConflict  string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, merge changes only what the file has, and replace overwrites the user. The default is fail, or merge with --match and no --from." enum:",fail,skip,merge,replace" default:"" placeholder:"MODE"`
+	TrustEdits  bool     `help:"In a file from export --editable, also apply apparent accidents, such as moved cells or lost zeros." env:"-"`
 	TrustIDs    bool     `name:"trust-ids" help:"With --from, also merge or replace a stored user that has an account's id but seems to be another person." env:"-"`
-	First       int      `help:"Line number to start at. An interrupted import prints the value to resume with." default:"1"`
+	First       int      `help:"Line number to start at. An interrupted import prints it." default:"1"`
 	Rejected    string   `help:"File to which rejected lines are appended, with the reasons." default:"rejected.ndjson"`
 	command.SummaryFlags
 }

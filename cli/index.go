@@ -98,13 +98,13 @@ func (indexListFlags) Run(out printer, gateway httpapi.Client) error {
 // indexCreateFlags are the flags of "tandem index create".
 type indexCreateFlags struct {
 	Name   string `arg:"" help:"The field: email, group, name, created, updated or attributes.KEY, which may be nested as in attributes.address.city. With --unique: email or attributes.KEY." complete:"email,group,name,created,updated"`
-	Unique bool   `help:"Instead of an index, create a constraint that refuses duplicates, and list the existing ones." env:"-"`
+	Unique bool   `help:"Create a unique constraint instead of an index, and list existing duplicates." env:"-"`
 	Force  bool   `help:"Create the index even if users and indexes then take more than twice the users' JSON. With --unique: remove the field's options." env:"-"`
 	DryRun bool   `help:"Show the projected space, and change nothing." xor:"mode" env:"-"`
 
-	Each       bool `help:"With --unique: the attribute is an array of up to 16 strings, each of which only one user may have." env:"-"`
+	Each       bool `help:"With --unique: each string in the array is a unique value." env:"-"`
 	IgnoreCase bool `help:"With --unique: values are the same if they differ only in case or Unicode composition." env:"-"`
-	PerGroup   bool `help:"With --unique: only users of the same group must differ. A lookup then needs the group." env:"-"`
+	PerGroup   bool `help:"With --unique: only users of the same group must differ." env:"-"`
 	waitFlags
 }
 
@@ -250,7 +250,7 @@ func warnOfSpace(out printer, p *api.IndexProjection) {
 // indexDropFlags are the flags of "tandem index drop".
 type indexDropFlags struct {
 	Name   string `arg:"" help:"The field: email, group, name, created, updated or attributes.KEY, which may be nested as in attributes.address.city. With --unique: email or attributes.KEY." complete:"email,group,name,created,updated"`
-	Unique bool   `help:"Drop the unique constraint on the field, and leave its index as it is." env:"-"`
+	Unique bool   `help:"Drop the field's unique constraint instead of its index." env:"-"`
 	waitFlags
 }
 

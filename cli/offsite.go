@@ -18,7 +18,7 @@ type offsiteFlags struct {
 	Dir        string     `arg:"" help:"Directory of the backup."`
 	MaxAge     keepPeriod `help:"Fail if the backup's newest restorable time is older than this. Its last state is still copied." default:"15m"`
 	KeepWithin string     `help:"Expire this cluster's copies that are this much older than its newest, such as 36h, 30d, 2w, 6mo or 1y. Here, m also means months." default:"7d"`
-	CopyTo     string     `help:"Temporary directory for the verified copy that restic reads, and so its path in the repository. It must not exist, unless a killed run left it." default:"/var/tmp/tandem" type:"path" env:"-"`
+	CopyTo     string     `help:"Temporary directory for the verified copy, and its path in the repository. It must not exist, unless a killed run left it." default:"/var/tmp/tandem" type:"path" env:"-"`
 	command.SummaryFlags
 }
 

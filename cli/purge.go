@@ -21,7 +21,7 @@ import (
 // purgeFlags are the flags of "tandem purge".
 type purgeFlags struct {
 	httpapi.Flags
-	Wait time.Duration `help:"How long to wait for the nodes. A node that takes longer keeps purging, but is reported as not purged." default:"1h"`
+	Wait time.Duration `help:"How long to wait for the nodes. One that takes longer keeps purging." default:"1h"`
 	outputFlags
 }
 

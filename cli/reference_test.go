@@ -35,6 +35,63 @@ func TestReferencePage(t *testing.T) {
 	}
 }
 
+// guides has the section of the manual that explains a command. The page links to it instead of repeating the long
+// description, which --help needs because it must stand alone.
+var guides = map[string]string{
+	"import":          "[Import](../import-export.md#import)",
+	"export":          "[Export](../import-export.md#export)",
+	"backup create":   "[Backup and restore](../backup.md)",
+	"offsite":         "[Copy it off the site](../backup.md#copy-it-off-the-site)",
+	"restore":         "[Backup and restore](../backup.md#restore-into-a-new-cluster)",
+	"user erase":      "[Erase a user](../backup.md#erase-a-user)",
+	"user list":       "[Order and pages](../queries.md#order-and-pages)",
+	"index":           "[Indexes](../queries.md#indexes)",
+	"sink":            "[Kafka](../feed.md#kafka)",
+	"purge":           "[Purge deleted users](../operations.md#purge-deleted-users)",
+	"accept-loss":     "[Accept data loss](../troubleshooting.md#accept-data-loss)",
+	"allow-one-disk":  "[Witnesses](../operations.md#witnesses)",
+	"allow-anonymous": "[Tokens](../../SECURITY.md#tokens)",
+	"aggregator":      "[Event-sourced reads](../internals/events.md)",
+}
+
+const tokenExitCode = "6 the token is missing or insufficient"
+
+var (
+	// usualExitCodes are listed in the written part of the page, for all commands that have tokenExitCode.
+	usualExitCodes = []string{"0 done", "0 done or a dry run", "1 invalid request",
+		"3 the gateway or the cluster is unavailable", tokenExitCode, "80 invalid flags"}
+	nextExitCode = regexp.MustCompile(`, (\d+ )`)
+	// asideInText matches the examples and hints beside an exit code, which the command's own error makes needless.
+	asideInText = regexp.MustCompile(` \((?:such as|the output shows) [^)]*\)`)
+)
+
+// describe returns the description of a command and its exit codes, without what the manual says elsewhere.
+func describe(command *kong.Node) string {
+	detail, codes, _ := strings.Cut(command.Detail, "Exit code: ")
+	text := command.Help + " " + detail
+
+	switch guide := guides[command.Path()]; {
+	case guide != "":
+		text = command.Help + " See " + guide + "."
+	case command.Leaf() && !isSubcommand(command) && detail != "": // such a text repeats the summary
+		text = detail
+	}
+
+	// The parent has listed the codes that its subcommand repeats.
+	if codes == "" || strings.HasSuffix(command.Parent.Detail, codes) {
+		return text
+	}
+	codes = asideInText.ReplaceAllString(codes, "")
+	if !strings.Contains(codes, tokenExitCode) {
+		return strings.TrimSpace(text) + " Exit code: " + codes
+	}
+
+	list, remark, _ := strings.Cut(codes, ".")
+	each := strings.Split(nextExitCode.ReplaceAllString(list, "\n$1"), "\n")
+	own := slices.DeleteFunc(each, func(code string) bool { return slices.Contains(usualExitCodes, code) })
+	return strings.TrimSpace(text) + " Further exit codes: " + strings.Join(own, ", ") + "." + remark
+}
+
 // option is a flag or an argument, as the cells of a table.
 type option struct{ name, variable, help string }
 
@@ -59,16 +116,29 @@ func tabulate(nodes []*kong.Node) optionTable {
 	return table
 }
 
+// isOnlyLabelled reports whether the help of a subcommand's argument or required flag is a mere label, such as "The
+// node to remove". The usage in the table of subcommands says as much.
+func isOnlyLabelled(node *kong.Node, value *kong.Value) bool {
+	const maxLabelWords = 7
+	return isSubcommand(node) && len(strings.Fields(value.Help)) <= maxLabelWords
+}
+
+func isSubcommand(node *kong.Node) bool {
+	return node.Parent != nil && node.Parent.Parent != nil
+}
+
 func optionsOf(node *kong.Node) (options []option) {
 	for _, argument := range node.Positional {
-		options = append(options, option{name: argument.Summary(), help: argument.Help})
+		if !isOnlyLabelled(node, argument) {
+			options = append(options, option{name: argument.Summary(), help: argument.Help})
+		}
 	}
 	for _, f := range node.Flags {
 		o := option{name: strings.ReplaceAll(f.String(), `"`, ""), help: f.Help}
 		if len(f.Envs) > 0 {
 			o.variable = " (`" + f.Envs[0] + "`)"
 		}
-		if !f.Hidden {
+		if !f.Hidden && !(f.Required && isOnlyLabelled(node, f.Value)) {
 			options = append(options, o)
 		}
 	}
@@ -87,11 +157,7 @@ func renderReference(root *kong.Node) string {
 
 	var page strings.Builder
 	for _, command := range visible {
-		about := command.Help + " " + command.Detail
-		if command.Leaf() && command.Detail != "" { // such a text repeats the summary
-			about = command.Detail
-		}
-		fmt.Fprintf(&page, "\n## `tandem %s`\n\n%s", command.Name, paragraphs(about))
+		fmt.Fprintf(&page, "\n## `tandem %s`\n\n%s", command.Name, paragraphs(describe(command)))
 		if command.Name == "aggregator" {
 			page.WriteString("\nIts flags are among the [settings](settings.md#gateway-aggregator).\n")
 			continue
@@ -140,8 +206,7 @@ func renderSubcommands(command *kong.Node) (table string) {
 			table = "\n| Command | Description |\n| --- | --- |\n"
 		}
 		usage := strings.TrimSuffix(child.Summary(), " [flags]")
-		detail := strings.TrimSuffix(child.Detail, backupExitHelp) // the parent has said it
-		table += fmt.Sprintf("| `%s` | %s |\n", usage, markdown(child.Help+" "+detail))
+		table += fmt.Sprintf("| `%s` | %s |\n", usage, markdown(describe(child)))
 	}
 	return table
 }
@@ -162,8 +227,9 @@ func renderOptions(options []option, subcommands map[option][]string) (table str
 }
 
 var (
-	flagInText = regexp.MustCompile(`\B--[a-z][a-z-]*`)
-	lineOfText = regexp.MustCompile(`(.{1,120})(?: |$)`)
+	flagInText      = regexp.MustCompile(`\B--[a-z][a-z-]*`)
+	exitCodesInText = regexp.MustCompile(` (Exit code:|Further exit codes:)`)
+	lineOfText      = regexp.MustCompile(`(.{1,120})(?: |$)`)
 )
 
 func markdown(help string) string {
@@ -173,10 +239,9 @@ func markdown(help string) string {
 
 // paragraphs returns a help text in wrapped lines, with its exit codes apart.
 func paragraphs(help string) string {
-	text, codes, found := strings.Cut(markdown(help), " Exit code:")
-	text = lineOfText.ReplaceAllString(text, "$1\n")
-	if found {
-		text += "\n" + lineOfText.ReplaceAllString("Exit code:"+codes, "$1\n")
+	var wrapped []string
+	for paragraph := range strings.SplitSeq(exitCodesInText.ReplaceAllString(markdown(help), "\n$1"), "\n") {
+		wrapped = append(wrapped, lineOfText.ReplaceAllString(paragraph, "$1\n"))
 	}
-	return text
+	return strings.Join(wrapped, "\n")
 }

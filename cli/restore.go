@@ -14,20 +14,20 @@ type restoreFlags struct {
 	httpapi.Flags
 	Dir       string   `arg:"" help:"Directory of the backup."`
 	At        *string  `help:"Restore the state at this time, such as 2027-01-05T09:30:00Z, '2027-01-05 10:30' (local time) or '10m ago'. The default is the latest state." placeholder:"TIME" env:"-"`
-	Resume    bool     `help:"Accept a cluster that has users, and create only the missing ones: to continue an interrupted restore, or to bring back deleted users." xor:"mode" env:"-"`
+	Resume    bool     `help:"Accept a cluster that has users, and create only the missing ones." xor:"mode" env:"-"`
 	Pin       string   `help:"With --at, the exact state that an interrupted restore printed." placeholder:"PIN" env:"-"`
 	Overwrite bool     `help:"Undo changes in a cluster that serves: create and update the users that differ from the backup." xor:"mode" env:"-"`
 	ID        []string `name:"id" help:"With --overwrite, only this user. Repeat the flag, or separate ids with commas." sep:"none" placeholder:"ID" env:"-"`
 	IDsFrom   []string `name:"ids-from" help:"With --overwrite, only the users in this file, one id to a line; - is standard input." sep:"none" placeholder:"FILE" env:"-"`
-	Fields    []string `help:"With --overwrite, only these fields, such as email,attributes.address.city. No user is created or deleted." sep:"none" placeholder:"LIST" env:"-"`
+	Fields    []string `help:"With --overwrite, only these fields, such as email,attributes.address.city." sep:"none" placeholder:"LIST" env:"-"`
 	Prune     bool     `help:"With --overwrite, also delete the selected users that did not exist at that time." env:"-"`
-	Private   bool     `help:"With --overwrite, also restore the private attributes and login_blocked of the users that exist. That brings back old passwords and ended sessions, and lifts blocks." env:"-"`
+	Private   bool     `help:"With --overwrite, also restore the private attributes and login_blocked of the users that exist. That brings back old passwords and sessions, and lifts blocks." env:"-"`
 	Partial   bool     `help:"Restore what is intact, although files of the backup are damaged." env:"-"`
 	DryRun    bool     `name:"dry-run" help:"Check the backup and count the users at that time, without contacting the gateway. With --overwrite, list what would be written, field by field." env:"-"`
 
-	ExceptIDsFrom []string `name:"except-ids-from" help:"Never create, change or delete the users in this file. It has the format of --ids-from." sep:"none" placeholder:"FILE" env:"-"`
+	ExceptIDsFrom []string `name:"except-ids-from" help:"Never write the users in this file, which is like that of --ids-from." sep:"none" placeholder:"FILE" env:"-"`
 
-	Lines map[int]int64 `help:"With --at, use so many lines of a shard's file, whatever their times: for a time that a wrong clock has made ambiguous." mapsep:"," placeholder:"SHARD=N" env:"-"`
+	Lines map[int]int64 `help:"With --at, use so many lines of a shard's file, if a wrong clock has made the time ambiguous." mapsep:"," placeholder:"SHARD=N" env:"-"`
 	command.SummaryFlags
 }
 

@@ -25,13 +25,13 @@ type sinkFlags struct {
 	Kafka    kafka.Flags `embed:""`
 	Insecure bool        `help:"Allow --kafka-sasl plain to send its password to another machine without TLS."`
 
-	Topic      string `help:"Topic for the events. The sink's position is saved in the topic of the same name plus \".position\"." default:"Events"`
-	Partitions int32  `help:"Number of partitions if the topic must be created; 0 for the broker's default." default:"0"`
+	Topic      string `help:"Topic for the events." default:"Events"`
+	Partitions int32  `help:"Partitions of a created topic; 0 for the broker's default." default:"0"`
 	Since      string `help:"Where to start if no position is saved: now, oldest, or a token of the feed. The default is a copy of all users, then their changes." placeholder:"START"`
-	OnGap      string `name:"on-gap" help:"What to do if the cluster no longer has the next events, or the topic has lost records: fail, or copy the affected shards again." enum:"fail,copy" default:"fail"`
+	OnGap      string `name:"on-gap" help:"What to do at a gap or after lost records: fail, or copy the affected shards again." enum:"fail,copy" default:"fail"`
 	Private    bool   `help:"Include the private attributes. The token needs the permission private." env:"-"`
 
-	Retention string `name:"kafka-retention" help:"How long the topic keeps its records if it must be created: a duration, such as 168h, or forever." default:"forever"`
+	Retention string `name:"kafka-retention" help:"Retention of a created topic: a duration, such as 168h, or forever." default:"forever"`
 
 	// A gateway's TANDEM_METRICS_LISTEN must not make a sink in the same environment compete for its port.
 	MetricsListen string `name:"metrics-listen" help:"Address that serves /readyz and /metrics, without TLS." placeholder:"HOST:PORT" env:"TANDEM_SINK_METRICS_LISTEN"`

@@ -197,11 +197,11 @@ type selectionFlags struct {
 	ID      userID     `arg:"" optional:"" help:"Id of the user, unless --filter is given."`
 	If      *exactText `help:"Write a user only if it matches this filter, such as 'attributes.credits>=5'." placeholder:"FILTER" env:"-"`
 	IfMatch entityTag  `help:"Fail unless the user still has this ETag." placeholder:"ETAG" env:"-"`
-	Filter  *exactText `help:"Write all users that match this filter, after showing their number and a sample, and asking." placeholder:"FILTER" env:"-"`
+	Filter  *exactText `help:"Write all users that match this filter, after a confirmation." placeholder:"FILTER" env:"-"`
 	Yes     bool       `help:"With --filter, do not ask." env:"-"`
-	DryRun  bool       `help:"With --filter, only show the number and the sample." env:"-"`
+	DryRun  bool       `help:"With --filter, only show the number of matches and a sample." env:"-"`
 
-	TrustFilter bool `help:"With --filter, go on even if it seems to select users by accident, as by comparing a text with a number." env:"-"`
+	TrustFilter bool `help:"With --filter, go on even if it seems to select users by accident." env:"-"`
 }
 
 // Validate is called by kong.

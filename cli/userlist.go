@@ -22,11 +22,11 @@ import (
 // listFlags are the flags of "tandem user list".
 type listFlags struct {
 	IDs        []userID  `arg:"" name:"id" optional:"" help:"List only these users, in this order. Missing ones are omitted."`
-	Limit      *decimal  `help:"Stop after this many users. The default is to list all." placeholder:"N" env:"-"`
+	Limit      *decimal  `help:"Stop after this many users." placeholder:"N" env:"-"`
 	Offset     decimal   `help:"Skip this many users." placeholder:"N" env:"-"`
-	Attributes bool      `help:"Add a column with the attributes to the table. JSON always has them." env:"-"`
+	Attributes bool      `help:"Add a column with the attributes to the table." env:"-"`
 	OrderBy    exactText `help:"Sort by one field, such as name, 'created desc' or attributes.address.city." placeholder:"FIELD" env:"-"`
-	Fields     exactText `help:"Show only these fields, such as id,created,attributes.plan. Each is a column of the table." placeholder:"LIST" env:"-"`
+	Fields     exactText `help:"Show only these fields, such as id,created,attributes.plan." placeholder:"LIST" env:"-"`
 	searchFlags
 	scanFlags
 }

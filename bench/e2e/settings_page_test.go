@@ -24,6 +24,9 @@ var (
 	flagStart      = regexp.MustCompile(`^(?:  (-[a-zA-Z]), |      )--(\[no-\])?([a-z-]+)(?:=.*?)?(?:  +(.*))?$`)
 	envInText      = regexp.MustCompile(` ?\(\$[A-Z_]+(?:,\s*\$[A-Z_]+)*\)`)
 	codeInText     = regexp.MustCompile(`(^|[ (])(--[a-z][a-z-]*)`)
+
+	// clientFlagRow matches the name and variable of a flag for reaching a gateway, which cli.md describes.
+	clientFlagRow = regexp.MustCompile("^\\| (`--(?:gateway|token|token-file|ca)`) \\| (`\\w+`)")
 )
 
 // listedCommands returns a program in the directory bin, followed by all the subcommands that its --help lists.
@@ -130,7 +133,21 @@ func renderFlags(rows map[string][]string) string {
 			page.WriteString(separator + strings.Fields(row)[1])
 			separator = ", "
 		}
-		page.WriteString(".\n" + header + strings.Join(without(rows[name], shared), ""))
+		page.WriteString(".\n")
+
+		var own, ofClient []string
+		for _, row := range without(rows[name], shared) {
+			if m := clientFlagRow.FindStringSubmatch(row); m != nil {
+				ofClient = append(ofClient, m[1]+" ("+m[2]+")")
+			} else {
+				own = append(own, row)
+			}
+		}
+		if ofClient != nil {
+			page.WriteString("\nIt shares these flags with [`tandem`](cli.md#shared-flags):\n")
+			page.WriteString(strings.Join(ofClient, ", ") + ".\n")
+		}
+		page.WriteString(header + strings.Join(own, ""))
 	}
 
 	page.WriteString("\n## Shared flags\n" + header + strings.Join(shared, ""))

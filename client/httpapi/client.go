@@ -20,7 +20,7 @@ import (
 // Flags specify how to reach a gateway.
 type Flags struct {
 	Gateway   string `help:"URL of the gateway. Without a scheme it means http, but a token for another machine needs one. For failover, list several whole URLs with commas." default:"http://127.0.0.1:8080"`
-	Token     string `help:"Bearer token, if the gateway requires one. Other local users can see command lines, so prefer the environment variable or --token-file."`
+	Token     string `help:"Bearer token, if the gateway requires one. Other local users can see command lines, so prefer its variable or --token-file."`
 	TokenFile string `name:"token-file" help:"File that contains the token. It is read again when it changes." placeholder:"FILE"`
 	CA        string `name:"ca" help:"PEM file with the CA certificates to trust for HTTPS. The default is the system's CAs." placeholder:"FILE"`
 

@@ -44,7 +44,7 @@ type Flags struct {
 	Compression   string        `name:"kafka-compression" help:"Compression of the records: snappy, gzip, lz4, zstd or none." default:"snappy"`
 	Replicas      int16         `name:"kafka-replicas" help:"Replication factor of created topics; 0 for 3, or for one per broker if there are fewer." default:"0"`
 	MinInSync     int16         `name:"kafka-min-insync-replicas" help:"min.insync.replicas of created topics; 0 for 2, or for 1 with fewer than three replicas." default:"0"`
-	CompactionLag time.Duration `name:"kafka-compaction-lag" help:"max.compaction.lag.ms of created compacted topics: the time after which Kafka must compact replaced and deleted records." default:"24h"`
+	CompactionLag time.Duration `name:"kafka-compaction-lag" help:"max.compaction.lag.ms of created compacted topics." default:"24h"`
 
 	// Insecure allows a password to travel in the clear. Each command sets it from its own --insecure.
 	Insecure bool `kong:"-"`

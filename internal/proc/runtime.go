@@ -68,7 +68,7 @@ func untouchedBlock(size int) []byte {
 
 // CPUSettings describe how many of the cluster's processes share this machine's CPUs.
 type CPUSettings struct {
-	Colocated uint16 `help:"Number of nodes and gateways on this machine. If they outnumber its CPUs, each runs its Go code on one thread, unless GOMAXPROCS is set. With 0, each loopback address in --nodes counts as one process, and one more is added for a gateway." default:"0"`
+	Colocated uint16 `help:"Number of nodes and gateways on this machine. If they outnumber its CPUs, each runs its Go code on one thread, unless GOMAXPROCS is set. With 0, the loopback addresses in --nodes and one gateway are counted." default:"0"`
 }
 
 // ShareCPUs sets GOMAXPROCS to 1 if the cluster's processes on this machine outnumber its CPUs. Further threads would

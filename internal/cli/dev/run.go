@@ -28,13 +28,13 @@ const defaultIndexes = "email"
 
 // Flags are the flags of "tandem dev" that Run takes as they are.
 type Flags struct {
-	Indexes        *string       `help:"Indexes that a new cluster starts with, comma-separated: email, group, name, created, updated, attributes.KEY, attributes.KEY.KEY, email:unique or attributes.KEY:unique. Options go before the colon: attributes.KEY+each+ignore-case+per-group:unique." placeholder:"NAMES" env:"TANDEM_BENCH_INDEXES"`
-	Shards         int           `help:"Number of shards that the cluster is created with. Give the same number at every start." default:"24" env:"TANDEM_BENCH_SHARDS"`
-	Aggregators    int           `help:"Number of aggregators. With one or more, reads by id may be stale, and the nodes keep all events." default:"0" env:"TANDEM_BENCH_AGGREGATORS"`
-	AggregatorPort int           `help:"Port of aggregator-0; aggregator-1 uses the next one, and so on." default:"7600" env:"TANDEM_BENCH_AGGREGATOR_PORT"`
-	MetricsPort    int           `help:"Metrics port of db-0; db-1 uses the next one, and so on. 0 disables the nodes' metrics." default:"0" env:"TANDEM_BENCH_METRICS_PORT"`
-	Restart        time.Duration `help:"Delay before a process that exited is restarted; 0 never restarts. Ignored with --detach." default:"5s" env:"TANDEM_BENCH_RESTART"`
-	Insecure       bool          `help:"Pass --insecure to the processes. Without tokens, an --http address beyond loopback needs it." env:"TANDEM_INSECURE"`
+	Indexes        *string       `help:"Indexes that a new cluster starts with, in the form of a node's --indexes, such as email:unique,created." placeholder:"NAMES" env:"TANDEM_BENCH_INDEXES"`
+	Shards         int           `help:"Number of shards. Give the same number at every start." default:"24" env:"TANDEM_BENCH_SHARDS"`
+	Aggregators    int           `help:"Number of aggregators. With any, reads by id may be stale." default:"0" env:"TANDEM_BENCH_AGGREGATORS"`
+	AggregatorPort int           `help:"First of the aggregators' consecutive ports." default:"7600" env:"TANDEM_BENCH_AGGREGATOR_PORT"`
+	MetricsPort    int           `help:"First of the nodes' consecutive metrics ports; 0 for no metrics." default:"0" env:"TANDEM_BENCH_METRICS_PORT"`
+	Restart        time.Duration `help:"Delay before a process that exited is restarted; 0 never restarts." default:"5s" env:"TANDEM_BENCH_RESTART"`
+	Insecure       bool          `help:"Pass --insecure to the processes, as for an --http address beyond loopback." env:"TANDEM_INSECURE"`
 	Bin            string        `help:"Directory of the binaries node and gateway (default: the directory of this program)." type:"path" placeholder:"DIR" env:"TANDEM_BENCH_BIN"`
 }
 
