@@ -293,7 +293,7 @@ type watchTiming struct {
 	stalled time.Duration // max time without progress in any other case
 }
 
-var indexTiming = watchTiming{poll: 250 * time.Millisecond, absent: 10 * time.Second, stalled: command.StallTimeout}
+var indexTiming = watchTiming{poll: 50 * time.Millisecond, absent: 10 * time.Second, stalled: command.StallTimeout}
 
 // watchIndex shows the progress of an index until its state is goal, api.IndexReady or api.IndexOff, and returns the
 // last state that it saw. It ignores responses older than the given revision of the cluster state, because they do not

@@ -96,7 +96,7 @@ func CorrectIndexes(t *testing.T, scan store.Scan) (names []string) {
 	t.Helper()
 
 	cursor, cursorErr := store.NewCursor(scan)
-	users, usersErr := store.ReadBuckets(scan, &cursor.Counts, 0, index.Complete)
+	users, _, usersErr := store.ReadBuckets(scan, &cursor.Counts, 0, index.Complete, math.MaxInt)
 	check, checkErr := store.NewIndexCheck(scan)
 	store.Expect(&check, index.Derive(&check.Built, Layout, users, nil))
 	_, err := store.ReadIndexes(scan, &check, math.MaxInt)

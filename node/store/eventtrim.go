@@ -109,6 +109,7 @@ func TrimEvents(db DB, s int, last uint64) error {
 
 	batch := grocksdb.NewWriteBatch()
 	defer batch.Destroy()
+	noteRangeDeletion(db, f.id)
 	batch.DeleteRangeCF(f.handle, []byte{eventPrefix - 1}, lsnKey(eventPrefix, last+1)) // for the start, see eventPrefix
 
 	if err := db.rocks.Write(db.write, batch); err != nil {

@@ -129,6 +129,8 @@ func openFamily(db DB, dir, name string) (DB, error) {
 	db.families = make([]atomic.Pointer[family], s+1)
 	db.staged = make([]atomic.Pointer[family], s+1)
 	db.families[s].Store(&family{handle: handles[1], id: handles[1].ID(), name: name})
+	db.ranges = &rangeDeletions{}
+	noteStoredRangeDeletions(db, db.families[s].Load())
 
 	return db, nil
 }

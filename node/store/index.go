@@ -108,25 +108,11 @@ func WithoutIndexes(p Part, family uint32, indexes index.Set) Part {
 
 // GroupCount returns the number of users that the group index has for a group. The scan must not be of a Raw store.
 func GroupCount(scan Scan, group int64) (uint64, error) {
-	if scan.all == nil {
-		return 0, nil
+	value, err := GetFrom(scan, AppendGroupPrefix(nil, group))
+	if value == nil {
+		return 0, err
 	}
 
-	// Take the count from scan.live: it is a sum of merge operands, and scan.all would also add those that a range
-	// deletion has deleted. Seek with scan.all too, because only that iterator is certain to report a read error (see
-	// Scan).
-	key := AppendGroupPrefix(nil, group)
-	scan.all.Seek(key)
-	scan.live.Seek(key)
-	if err := errors.Join(scan.all.Err(), scan.live.Err()); err != nil {
-		return 0, fmt.Errorf("%w: reading the count of a group: %w", ErrStore, err)
-	}
-
-	if !scan.live.Valid() || string(scan.live.Key().Data()) != string(key) {
-		return 0, nil
-	}
-
-	value := scan.live.Value().Data()
 	valid := len(value) == countSize && int64(binary.LittleEndian.Uint64(value)) >= 0
 	if !valid {
 		return 0, fmt.Errorf("%w: the user count of group %d has the invalid value 0x%x", ErrIndex, group, value)
@@ -135,31 +121,38 @@ func GroupCount(scan Scan, group int64) (uint64, error) {
 	return binary.LittleEndian.Uint64(value), nil
 }
 
-// ReadBuckets returns the users of the buckets in [first, end), for building an index. It returns shard.ErrScan if the
-// number of users in a bucket differs from counts, the scan's stored bucket counts.
-func ReadBuckets(scan Scan, counts *Buckets, first, end int) ([]shard.Record, error) {
+// ReadBuckets returns the users of the buckets in [first, end), for building an index, and the bucket before which it
+// has stopped. That is earlier than end once the users take maxBytes of memory. It returns shard.ErrScan if the number
+// of users in a bucket differs from counts, the scan's stored bucket counts.
+func ReadBuckets(scan Scan, counts *Buckets, first, end int16, maxBytes int) ([]shard.Record, int16, error) {
+	const userOverhead = 512 // a user's record, and its records of an index
+
 	var users []shard.Record
 	var found Buckets
 
 	w := WalkKind(scan, []byte{shard.UserPrefix, byte(first)})
-	for Advance(&w) {
+	for size := 0; Advance(&w); {
 		id, isUser := shard.KeyID(w.Key)
-		if !isUser || int(w.Key[1]) >= end {
+		if !isUser || int16(w.Key[1]) >= end {
 			break
 		}
 
 		user, err := DecodeValue(w.Value)
 		if err != nil {
-			return nil, err
+			return nil, first, err
 		}
 
 		user.ID = id
 		users = append(users, user)
 		found[w.Key[1]]++
+		size += userOverhead + len(w.Value)
+		if size >= maxBytes {
+			end = int16(w.Key[1]) + 1
+		}
 	}
 	if w.Err != nil {
-		return nil, w.Err
+		return nil, first, w.Err
 	}
 
-	return users, shard.CheckScan((*[256]uint64)(counts), (*[256]uint64)(&found), first, end)
+	return users, end, shard.CheckScan((*[256]uint64)(counts), (*[256]uint64)(&found), int(first), int(end))
 }

@@ -64,7 +64,10 @@ func ReadIndexes(scan Scan, c *IndexCheck, maxKeys int) (size int, err error) {
 		times := uint64(1)
 		if isCount := slot == shard.GroupIndex && len(w.Value) == countSize; isCount {
 			var count [countSize]byte
-			copy(count[:], scan.live.Value().Data()) // only scan.live has the right sum; see GroupCount
+			copy(count[:], w.Value)
+			if scan.live != nil { // only it has the right sum; see GetFrom
+				copy(count[:], scan.live.Value().Data())
+			}
 			times = binary.LittleEndian.Uint64(count[:])
 		}
 		c.balance[slot] -= times * xxhash.Sum64(w.Key)

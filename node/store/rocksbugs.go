@@ -92,5 +92,5 @@ package store
 // 11.0 removes the argument in_range of rocksdb_slicetransform_create, which probe.go passes.
 //
 // The option ignore_range_deletions is deprecated since 10.2, and may be removed. Its documentation warns against using
-// it on a database with range deletions. Scan and AdvanceRaw do so on purpose, for the first guard above, and allow for
-// the deleted keys that they then see. Once 7.8 is no longer supported, a Scan needs only its other iterator.
+// it on a database with range deletions. A Scan does so on purpose, for the first guard above, and allows for the
+// deleted keys that it then sees. Once 7.8 is no longer supported, a Scan needs only its other iterator.

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/linxGnu/grocksdb"
+
+	"tandem/shard"
 )
 
 // openWithSmallFiles returns a store of one shard, in which a few hundred keys fill many blocks, files and levels.
@@ -42,7 +44,7 @@ func TestOneScanServesWalksWithAnyBounds(t *testing.T) {
 
 	for round := range 30 {
 		batch := grocksdb.NewWriteBatch()
-		if round%4 == 3 { // it begins at a prefix that no key has; see WipePart
+		if round%4 == 3 && round > 10 { // it begins at a prefix that no key has; see WipePart
 			kind := "bdf"[rng.IntN(3)]
 			batch.DeleteRangeCF(firstHandle(db), []byte{kind - 1}, []byte{kind + 1})
 			maps.DeleteFunc(model, func(key string, _ bool) bool { return key[0] == kind })
@@ -56,7 +58,7 @@ func TestOneScanServesWalksWithAnyBounds(t *testing.T) {
 				model[key] = true
 			}
 		}
-		mustDo(t, db.rocks.Write(db.write, batch))
+		mustDo(t, WriteBatch(db, batch.Data()))
 		batch.Destroy()
 		if round%3 != 0 {
 			mustDo(t, FlushShard(db, 0))
@@ -64,6 +66,9 @@ func TestOneScanServesWalksWithAnyBounds(t *testing.T) {
 
 		sorted := slices.Sorted(maps.Keys(model))
 		scan := OpenScan(db, 0)
+		if hasTwo := scan.live != nil; hasTwo != (round > 10) {
+			t.Errorf("round %d: the scan has a second iterator: %v", round, hasTwo)
+		}
 		for range 100 {
 			from, to, most := someKey(), someKey(), 1+rng.IntN(200)
 			from, to = min(from, to), max(from, to)
@@ -122,5 +127,70 @@ func TestAWalkCrossesNoDeletedKeysBeyondItsEnd(t *testing.T) {
 			}
 		}
 		CloseScan(scan)
+	}
+}
+
+func TestAWipeHoldsHoweverItWasWrittenAndAfterARestart(t *testing.T) {
+	for name, write := range map[string]func(DB, []byte) error{
+		"directly": WriteBatch,
+		"by the writer": func(db DB, batch []byte) error {
+			writer, err := StartWriter(db)
+			mustDo(t, err)
+			defer writer.socket.Close()
+			return WriteWith(writer, batch)
+		},
+	} {
+		options := Options{Data: t.TempDir(), Shards: 2, CacheMB: 1}
+		db, err := openForTest(options)
+		mustDo(t, err)
+		db, err = AddFamilies(db, []int{0, 1})
+		mustDo(t, err)
+		check := func(when string) {
+			for s, want := range []int{0, 1} {
+				scan := OpenScan(db, s)
+				if got := keysOf(t, WalkKind(scan, []byte("d")), 9); len(got) != want || (scan.live == nil) != (s == 1) {
+					t.Errorf("%s, %s: shard %d has the keys %q, and the second iterator %v", name, when, s, got, scan.live)
+				}
+				CloseScan(scan)
+				mustDo(t, FlushShard(db, s))
+			}
+		}
+
+		for s := range 2 {
+			mustDo(t, db.rocks.PutCF(db.write, db.families[s].Load().handle, []byte("d1"), nil))
+			mustDo(t, FlushShard(db, s))
+		}
+		mustDo(t, write(db, JoinParts(nil, []Part{WipePart(0, FamilyID(db, 0))})))
+		check("in memory")
+
+		Close(db)
+		db, err = Open(options, Mode{})
+		mustDo(t, err)
+		check("in files")
+		Close(db)
+	}
+}
+
+func TestAScanGivesAUserAsItWasWhenTheScanWasOpened(t *testing.T) {
+	db := openWithSmallFiles(t)
+	put := func(key string, lsn uint64) {
+		mustDo(t, db.rocks.PutCF(db.write, firstHandle(db), []byte(key), encodeValue(nil, &shard.Record{LSN: lsn})))
+	}
+	want := map[string]uint64{"kept": 1, "updated": 2, "deleted": 3, "beyond written": 4}
+	for key, lsn := range want {
+		put(key, lsn)
+	}
+
+	scan := OpenScan(db, 0)
+	defer CloseScan(scan)
+	put("updated", 5)
+	put("created", 6)
+	mustDo(t, db.rocks.DeleteCF(db.write, firstHandle(db), []byte("deleted")))
+
+	want["created"] = 0
+	for key, lsn := range want {
+		if user, found, err := UserFrom(scan, []byte(key), 3); err != nil || user.LSN != lsn || found != (lsn > 0) {
+			t.Errorf("%s: got LSN %d, found %v and the error %v; want LSN %d", key, user.LSN, found, err, lsn)
+		}
 	}
 }

@@ -8,6 +8,7 @@ package store
 // // Receives a pointer to a batch, writes that batch, and sends back a pointer to the error text, or NULL. Repeats
 // // until the other end of the socket is closed.
 // static void serve_writes(rocksdb_t *db, rocksdb_writeoptions_t *options, int socket) {
+//     rocksdb_set_perf_level(rocksdb_disable); // nothing reads this thread's counters
 //     for (;;) {
 //         rocksdb_writebatch_t *batch;
 //         ssize_t n = recv(socket, &batch, sizeof batch, 0);
@@ -38,7 +39,10 @@ import (
 // A goroutine that calls into C occupies one of the GOMAXPROCS scheduler slots until the runtime notices and takes the
 // slot back, which takes several ms (see proc.CoarseTimers). With GOMAXPROCS=1, calling RocksDB directly would
 // therefore stop the whole node for each batch.
-type Writer struct{ socket *os.File }
+type Writer struct {
+	db     DB
+	socket *os.File
+}
 
 // StartWriter starts a writer, which runs for the life of the process.
 func StartWriter(db DB) (Writer, error) {
@@ -54,7 +58,7 @@ func StartWriter(db DB) (Writer, error) {
 	options := (*C.rocksdb_writeoptions_t)(nativeHandle(db.write))
 	go C.serve_writes(rocks, options, C.int(sockets[1]))
 
-	return Writer{socket: os.NewFile(uintptr(sockets[0]), "the RocksDB writer's socket")}, nil
+	return Writer{db: db, socket: os.NewFile(uintptr(sockets[0]), "the RocksDB writer's socket")}, nil
 }
 
 // nativeHandle returns the C pointer that a grocksdb object wraps. Not all supported versions have a getter for it.
@@ -66,6 +70,7 @@ func nativeHandle(object any) unsafe.Pointer {
 
 // WriteWith is WriteBatch on the writer's thread. One goroutine may call it at a time.
 func WriteWith(w Writer, data []byte) error {
+	noteRangeDeletions(w.db, data)
 	batch := C.rocksdb_writebatch_create_from((*C.char)(unsafe.Pointer(&data[0])), C.size_t(len(data)))
 	native := unsafe.Pointer(batch) // the writer's thread frees the batch
 

@@ -20,7 +20,7 @@ func storeUsers(t *testing.T, db store.DB, stored store.Copy, ids []string) (mat
 	var entries []shard.Entry
 	for i, id := range ids {
 		name := strings.Repeat("n", 1000)
-		if i%500 == 0 { // more than a raw walk reads ahead
+		if i%500 == 0 { // more than a walk reads ahead
 			name = strings.Repeat(name, 40)
 		}
 		if i%3 == 0 {
@@ -40,8 +40,12 @@ func searchShard(db store.DB, stored store.Copy, limit uint64, until int64, raw 
 	for hits := (wire.Message{More: true}); hits.More && err == nil; frames++ {
 		scanned := bus.ShardScan{Scan: store.OpenScan(db, 2), Counts: stored.Counts}
 		_, cursor, _ := StartPage(nodetest.Layout, &scanned, &wire.Message{After: hits.After, Limit: limit})
-		hits, err = SearchPage(scanned.Scan, cursor, &search.Query{Terms: []search.Term{{Op: search.Contains, Value: `"love"`, Then: 1}}},
-			shard.NewestVersion, until, raw)
+		scan := scanned.Scan
+		if raw {
+			scan = store.WithWiped(scan)
+		}
+		hits, err = SearchPage(scan, cursor, &search.Query{Terms: []search.Term{{Op: search.Contains, Value: `"love"`, Then: 1}}},
+			shard.NewestVersion, until)
 		store.CloseScan(scanned.Scan)
 
 		for _, user := range hits.Records {
@@ -98,7 +102,7 @@ func TestSearchComparesIDs(t *testing.T) {
 		{Order: "id", Above: rank("id", ids[3]), Below: rank("id", ids[5])},
 		{Order: "group", Above: rank("group", ids[3]), Below: rank("group", ids[5])},
 	} {
-		hits, err := SearchPage(scanned.Scan, cursor, &q, shard.NewestVersion, math.MaxInt64, true)
+		hits, err := SearchPage(scanned.Scan, cursor, &q, shard.NewestVersion, math.MaxInt64)
 		if err != nil || len(hits.Records) != 1 || hits.Records[0].ID != ids[4] {
 			t.Errorf("order %q: got %.20v and error %v, want %s", q.Order, hits.Records, err, ids[4])
 		}
