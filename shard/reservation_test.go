@@ -30,20 +30,23 @@ func TestReservationID(t *testing.T) {
 func TestSweepDue(t *testing.T) {
 	const users = 1000
 	for _, c := range []struct {
-		name        string
-		reserved    uint64
-		constraints int
-		idle        int64
-		want        bool
+		name            string
+		reserved, bytes uint64
+		constraints     int
+		idle            int64
+		want            bool
 	}{
 		{name: "no constraint is left", reserved: 1, want: true},
 		{name: "nothing to sweep", idle: 2 * maxSweepInterval},
 		{name: "about as many as needed", reserved: 2100, constraints: 2, idle: 2 * minSweepInterval},
 		{name: "too many", reserved: 2100, constraints: 1, idle: 2 * minSweepInterval, want: true},
+		{name: "too many among small users", reserved: 1500, bytes: users * 150, constraints: 1, idle: 2 * minSweepInterval, want: true},
+		{name: "as many among large users", reserved: 1500, bytes: users * 800, constraints: 1, idle: 2 * minSweepInterval},
+		{name: "far too many among them", reserved: 2500, bytes: users * 800, constraints: 1, idle: 2 * minSweepInterval, want: true},
 		{name: "too many, but just swept", reserved: 2100, constraints: 1},
 		{name: "few, but long unswept", reserved: 1, constraints: 1, idle: 2 * maxSweepInterval, want: true},
 	} {
-		if got := SweepDue(c.reserved, users, c.constraints, c.idle); got != c.want {
+		if got := SweepDue(c.reserved, users, c.bytes, c.constraints, c.idle); got != c.want {
 			t.Errorf("%s: got %t, want %t", c.name, got, c.want)
 		}
 	}

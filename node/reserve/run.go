@@ -1,7 +1,9 @@
 package reserve
 
 import (
+	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"tandem/internal/host"
@@ -12,109 +14,104 @@ import (
 )
 
 const (
-	batchRecords = 128       // how many jobs of a walk or a sweep run at once; well below bus.MaxRelayed
-	batchBytes   = 256 << 10 // of users read for them
+	batchBytes = 512 << 10 // of the records that are read for one wave of jobs
 
-	jobTimeout = 2 * time.Second       // for a job of a walk or a sweep, with all its retries
-	retryPause = 20 * time.Millisecond // before a refused request is repeated
+	jobTimeout = 2 * time.Second       // a wave fails after working so long without finishing a job
+	retryPause = 20 * time.Millisecond // before refused requests are repeated
 )
 
-// run runs a job of a walk or a sweep to its result. A refused round is repeated until the deadline, after which the
-// result is Busy.
-func run(wiring *Wiring, job unique.Job, deadline int64) unique.Next {
+// runWave runs the jobs of a walk or a sweep to their results. They take each round together, so that their requests
+// to a shard share its frames and its syncs. If the node is busy, it rests after each round. began is when the caller
+// began to read the jobs, which is work too.
+func runWave(wiring *Wiring, jobs []unique.Job, began int64) ([]unique.Next, error) {
 	state := wiring.State.Load()
-	job, next := unique.Step(job, unique.Known{Constraints: &state.Constraints, Views: state.Views}, nil)
-
-	for next.Kind != 0 {
-		time.Sleep(time.Duration(next.Pause))
-
-		events := make([]*replica.Event, len(next.Requests))
-		for i, r := range next.Requests {
-			events[i] = &replica.Event{Kind: replica.WriteAsked, Shard: r.Shard, Change: r.Change,
-				Deadline: deadline + *wiring.Ahead.Load()}
-		}
-
-		began := host.Clock()
-		replies := ask(wiring, time.Duration(deadline-began), events...)
-		reply := replies[len(replies)-1]
-		state = wiring.State.Load()
-		known := unique.Known{Constraints: &state.Constraints, Views: state.Views, Took: host.Clock() - began}
-
-		if reply.Refusal == 0 {
-			job, next = unique.Step(job, known, replies)
-		} else { // repeat the same requests
-			next.Pause = int64(retryPause)
-		}
-
-		if next.Kind != 0 && host.Clock()+next.Pause > deadline {
-			reason := "a unique value cannot be reserved in time"
-			if reply.Refusal != 0 {
-				reason += ": " + reply.Reason
-			}
-			return unique.Next{Reply: shard.Reply{Refusal: shard.Busy, Reason: reason}}
-		}
+	next := make([]unique.Next, len(jobs))
+	for i := range jobs {
+		jobs[i], next[i] = unique.Step(jobs[i], unique.Known{Constraints: &state.Constraints, Views: state.Views}, nil)
 	}
 
-	return next
+	deadline := host.Clock() + int64(jobTimeout)
+	for failure := "a unique value cannot be reserved in time"; ; {
+		rest := bus.BulkPause(wiring.Pace, time.Duration(host.Clock()-began))
+		time.Sleep(rest)
+		deadline += int64(rest)
+
+		// Gather the round. A finished job has no requests, and one that meets a shared value has several, so the last
+		// jobs may have to wait for a later round.
+		var pause int64
+		requests := make([]*replica.Event, 0, len(jobs))
+		taken := 0
+		for ; taken < len(jobs) && len(requests) < len(jobs); taken++ {
+			pause = max(pause, next[taken].Pause)
+			for _, r := range next[taken].Requests {
+				requests = append(requests, &replica.Event{Kind: replica.WriteAsked, Shard: r.Shard, Change: r.Change,
+					Deadline: deadline + *wiring.Ahead.Load()})
+			}
+		}
+		if len(requests) == 0 {
+			return next, nil
+		}
+		if host.Clock()+pause > deadline {
+			return nil, errors.New(failure)
+		}
+
+		time.Sleep(time.Duration(pause))
+		began = host.Clock()
+		replies := ask(wiring, time.Duration(deadline-began), requests...)
+
+		// Give each job its responses. If one is a refusal, the job repeats the same requests.
+		state = wiring.State.Load()
+		known := unique.Known{Constraints: &state.Constraints, Views: state.Views}
+		for i := range taken {
+			own := replies[:len(next[i].Requests)]
+			replies = replies[len(own):]
+
+			switch refused := slices.IndexFunc(own, func(r shard.Reply) bool { return r.Refusal != 0 }); {
+			case len(own) == 0:
+			case refused >= 0:
+				failure = "a unique value cannot be reserved in time: " + own[refused].Reason
+				next[i].Pause = int64(retryPause)
+			default:
+				jobs[i], next[i] = unique.Step(jobs[i], known, own)
+				if next[i].Kind == 0 {
+					deadline = max(deadline, began+int64(jobTimeout))
+				}
+			}
+		}
+	}
 }
 
-// ask sends each request to the leader of its shard, and returns the responses in order, up to the first refusal.
-func ask(wiring *Wiring, wait time.Duration, requests ...*replica.Event) (replies []shard.Reply) {
+// ask sends each request to the leader of its shard, and returns the responses in order.
+func ask(wiring *Wiring, wait time.Duration, requests ...*replica.Event) []shard.Reply {
+	views := wiring.State.Load().Views
 	pending := make([]chan shard.Reply, len(requests))
+	var local []*replica.Event
+
 	for i, e := range requests {
 		pending[i] = make(chan shard.Reply, 1)
 		e.Caller = pending[i]
 
-		leader := wiring.State.Load().Views[e.Shard].Leader
+		leader := views[e.Shard].Leader
 		link := wiring.Links[leader].Load()
 		if leader == wiring.Self || e.Kind == replica.BarrierAsked {
-			wiring.ByShard[e.Shard].Requests <- []*replica.Event{e}
+			local = append(local, e)
 		} else if link == nil || !bus.Offer(link.Relays, bus.Relay{Request: e}) {
 			pending[i] <- shard.Reply{Refusal: shard.Busy, Reason: "too many requests are being relayed to the leader"}
 		}
 	}
+	bus.SendRequests(wiring.Replicas, local)
 
-	timeout := time.NewTimer(wait)
-	defer timeout.Stop()
+	ctx, cancel := context.WithTimeout(context.Background(), wait)
+	defer cancel()
 
-	for _, response := range pending {
-		reply := shard.Reply{Refusal: shard.Unavailable, Reason: "the leader of a shard is not responding"}
+	replies := make([]shard.Reply, len(requests))
+	for i := range replies {
 		select {
-		case reply = <-response:
-		case <-timeout.C:
-		}
-
-		replies = append(replies, reply)
-		if reply.Refusal != 0 {
-			break
+		case replies[i] = <-pending[i]:
+		case <-ctx.Done():
+			replies[i] = shard.Reply{Refusal: shard.Unavailable, Reason: "the leader of a shard is not responding"}
 		}
 	}
 
 	return replies
-}
-
-// runAll runs jobs concurrently, and returns their results, or the first refusal. It then pauses to leave capacity for
-// requests: for as long as the jobs took, up to retryPause, and longer if the node is busy.
-func runAll(wiring *Wiring, jobs []unique.Job) ([]unique.Next, error) {
-	began := host.Clock()
-	pending := make([]chan unique.Next, len(jobs))
-	for i, job := range jobs {
-		pending[i] = make(chan unique.Next, 1)
-		go func() { pending[i] <- run(wiring, job, began+int64(jobTimeout)) }()
-	}
-
-	results := make([]unique.Next, len(jobs))
-	for i := range results {
-		results[i] = <-pending[i]
-	}
-	took := min(time.Duration(host.Clock()-began), retryPause)
-	time.Sleep(max(took, bus.BulkPause(wiring.Pace, took)))
-
-	for i := range results {
-		if results[i].Reply.Refusal != 0 {
-			return nil, errors.New(results[i].Reply.Reason)
-		}
-	}
-
-	return results, nil
 }

@@ -101,8 +101,13 @@ func planRoutine(wiring *Wiring, histories []sweepHistory) (tasks []sweepTask) {
 		}
 
 		counts := unique.Counts{Reserved: info.Reserved - min(info.Reserved, h.erasures), Users: info.Users}
-		allDue := unique.SweepDue(counts, h.kept, len(constraints.List), info.Now-h.sweptAt)
 		leads := info.State.Known && info.State.View.Leader == wiring.Self
+		allDue := leads && unique.SweepDue(counts, h.kept, len(constraints.List), info.Now-h.sweptAt)
+		if allDue { // the shard's size can only postpone a sweep, and is costly to read
+			garbage, _ := store.GarbageOf(info.DB, info.State.Shard, info.Users) // an unknown size is 0
+			counts.Bytes = garbage.Bytes
+			allDue = unique.SweepDue(counts, h.kept, len(constraints.List), info.Now-h.sweptAt)
+		}
 		if leads && (allDue || constraintsChanged) {
 			tasks = append(tasks, sweepTask{info: new(info), revision: constraints.Revision, onlyShared: !allDue})
 		}
@@ -137,7 +142,9 @@ func recordSweep(h *sweepHistory, task *sweepTask, found swept) {
 func sweep(wiring *Wiring, task *sweepTask, scan store.Scan, cursor store.Cursor) (found swept, err error) {
 	for left := cursor.Reserved; left > 0 && err == nil; {
 		var records []shard.Record
-		records, cursor, err = store.ReadUsers(scan, cursor, int(min(left, batchRecords)), batchBytes)
+		began := host.Clock()
+		size := unique.WaveSize(wiring.State.Load().Views, wiring.Self)
+		records, cursor, err = store.ReadUsers(scan, cursor, min(int(left), size), batchBytes)
 		if err != nil {
 			bus.ReportReadError(wiring.Node, wiring.Replicas, task.info.State.Shard, scan, err, store.IsCorruption(err))
 			return swept{}, err
@@ -155,7 +162,7 @@ func sweep(wiring *Wiring, task *sweepTask, scan store.Scan, cursor store.Cursor
 		}
 
 		var results []unique.Next
-		results, err = runAll(wiring, jobs)
+		results, err = runWave(wiring, jobs, began)
 		for i := range results {
 			if len(results[i].Holders) > 0 {
 				found.kept++

@@ -109,10 +109,27 @@ func TestTakeoverRenewsTheOtherTokens(t *testing.T) {
 func TestArraysDoNotMakeSweepsDue(t *testing.T) {
 	const hour = 3600 * 1000 * ms
 	kept := Counts{Reserved: 30_000, Users: 10_000}
-	for now, want := range map[Counts]bool{kept: false, {45_000, 15_000}: false, {40_000, 10_000}: true,
-		{30_000, 5_000}: true, {90_000, 30_000}: true} {
+	for now, want := range map[Counts]bool{kept: false, {45_000, 15_000, 0}: false, {40_000, 10_000, 0}: true,
+		{30_000, 5_000, 0}: true, {90_000, 30_000, 0}: true} {
 		if got := SweepDue(now, kept, 1, hour); got != want {
 			t.Errorf("with %+v: got %v, want %v", now, got, want)
+		}
+	}
+}
+
+func TestWavesGiveEachShardFewJobsInAnyCluster(t *testing.T) {
+	for _, c := range []struct{ nodes, shards int }{{2, 2}, {3, 3}, {3, 24}, {3, 240}, {12, 24}, {64, 64}} {
+		views := make([]shard.View, c.shards)
+		for s := range views {
+			views[s].Leader = s % c.nodes
+		}
+
+		jobs := 0
+		for node := range c.nodes {
+			jobs += WaveSize(views, node)
+		}
+		if jobs < c.nodes*jobsPerShard || jobs > c.shards*jobsPerShard || WaveSize(views, c.nodes) == 0 {
+			t.Errorf("%+v: got %d jobs at once, and %d for a node that leads nothing", c, jobs, WaveSize(views, c.nodes))
 		}
 	}
 }
