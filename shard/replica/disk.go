@@ -133,6 +133,7 @@ func exposeStored(o *Overlay, applied uint64) {
 		n := 0
 		for n < len(entries) && entries[n].LSN <= applied {
 			o.Newest[entries[n].ID] = &entries[n]
+			o.Bytes += shard.ChangeSize(&entries[n])
 			n++
 		}
 
@@ -159,6 +160,7 @@ func dropWritten(o *Overlay, written uint64, wiping int) {
 			if o.Newest[entries[n].ID] == &entries[n] {
 				delete(o.Newest, entries[n].ID)
 			}
+			o.Bytes -= shard.ChangeSize(&entries[n])
 			n++
 		}
 

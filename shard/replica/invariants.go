@@ -88,6 +88,10 @@ func checkLogIndexes(log *Log) error {
 		}
 	}
 
+	if len(log.Overlay.Stored) == 0 && log.Overlay.Bytes != 0 {
+		return fmt.Errorf("I3: the overlay has no stored entries, but counts %d bytes of them", log.Overlay.Bytes)
+	}
+
 	if n := len(log.Overlay.Stored); n > 0 {
 		batch := log.Overlay.Stored[n-1]
 		if last := batch[len(batch)-1].LSN; last != log.Applied {
