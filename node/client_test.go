@@ -113,7 +113,6 @@ func TestWritesOfDirectClientsAreValidated(t *testing.T) {
 		"name and email":        func(m *message) { m.Record.Name = strings.Repeat("n", shard.MaxText+1) },
 		"without white space":   func(m *message) { m.Record.Attributes = `{"a": 1}` },
 		"expected a request id": func(m *message) { m.Request = shard.RequestID{} },
-		"found 0x20":            func(m *message) { m.Op, m.Fields = shard.Update, 0x20 },
 		"found 0x10":            func(m *message) { m.Fields = shard.HasCreated },
 		"patch of the":          func(m *message) { m.Op, m.Fields = shard.Update, shard.HasAttributes },
 		"creation time":         func(m *message) { m.Record.Created = 5 },
@@ -129,6 +128,22 @@ func TestWritesOfDirectClientsAreValidated(t *testing.T) {
 
 	if got := c.ask(validCreate()); got.Result != shard.Created {
 		t.Errorf("valid create: got %+v", got)
+	}
+}
+
+func TestABriefOutcomeHasTheVersionButNoTexts(t *testing.T) {
+	c := connect(t, startCluster(t)[0])
+
+	for i, fields := range []uint8{0, shard.Brief} {
+		m := write(nodetest.IDs(0, 2)[i], shard.Create, byte(i+1))
+		m.Fields, m.Record.Name = fields, "Ada"
+		got := c.ask(m)
+		if got.Result != shard.Created || got.Record.LSN != uint64(i+1) || (got.Record.Name == "") != (fields != 0) {
+			t.Errorf("with the fields %#x: got %+v", fields, got)
+		}
+		if got := c.ask(&wire.Message{Kind: wire.Get, ID: 9, Record: shard.Record{ID: m.Record.ID}}); got.Record.Name != "Ada" {
+			t.Errorf("with the fields %#x: stored %+v", fields, got.Record)
+		}
 	}
 }
 

@@ -261,7 +261,7 @@
 //	expiry                  [lsn lsn …], at most 64: the request ids up to the LSN at index k expire in k seconds
 //	code op fields state result phase
 //	                        unsigned integers below 256; see Code, IsUnhealthy, and shard.Op, shard.HasName and
-//	                        shard.Result
+//	                        shard.Result. From version 12, the fields of a write can have shard.Brief
 //	clock                   nanoseconds on the cluster's clock when the frame was sent; see Clocks
 //	uptime                  from version 12: likewise on the sender's boot-time clock
 //	earliest deadline       the first and last reading of clock at which a write may start; earliest is from version 12

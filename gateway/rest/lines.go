@@ -232,7 +232,7 @@ func lineMessage(line *batchLine) wire.Message {
 		line.request = uuid.New()
 	}
 	return wire.Message{Kind: wire.Write, Shard: uint64(line.shard), Request: line.request, Op: line.kind.op,
-		Fields: line.fields, Record: line.user, If: line.filter, Edits: line.edits}
+		Fields: line.fields | shard.Brief, Record: line.user, If: line.filter, Edits: line.edits}
 }
 
 // countNodesTouched returns how many distinct nodes executed the lines, assuming that the views have not changed since.

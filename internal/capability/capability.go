@@ -23,6 +23,8 @@ const (
 	ErasureFrames = 12 // the operation Erase, and the kind Erasures
 	EditFrames    = 12 // Message.If, Message.Edits and shard.Entry.Edits
 
+	BriefOutcomes = 12 // shard.Brief
+
 	SuccessorFrames = 12 // Message.Named in an Ask, and Message.Base in a Position
 
 	ClusterClock = 12 // clocks and deadlines are on the cluster's clock

@@ -90,6 +90,9 @@ func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message 
 	if s.codec.Version() < capability.ClusterClock {
 		m.Deadline = r.attempt.startBy + s.clockOffset
 	}
+	if m.Kind == wire.Write && s.codec.Version() < capability.BriefOutcomes {
+		m.Fields &^= shard.Brief
+	}
 	if r.survey != 0 {
 		m.Survey, m.Epoch = r.survey, r.epoch
 	}

@@ -74,6 +74,11 @@ func serveFrames(c client, hello *wire.Message) {
 			return
 		}
 
+		caller := bus.Caller{Conn: conn, ID: m.ID, ReceivedAt: r.receivedAt}
+		if m.Kind == wire.Write && m.Fields&shard.Brief != 0 {
+			caller.Brief, m.Fields = true, m.Fields&^shard.Brief
+		}
+
 		rejection := validateFrame(&wiring.Node, &wiring.Replicas, conn, m)
 		if rejection == nil && (m.Kind == wire.Get || m.Kind == wire.Write) {
 			clock := r.receivedAt + *wiring.Ahead.Load() - conn.ClockBase
@@ -104,7 +109,7 @@ func serveFrames(c client, hello *wire.Message) {
 		case m.Kind == wire.Echo:
 			bus.Deliver(conn, bus.Responses{Frames: decoder.AppendFrame(nil, m)})
 		default:
-			event = dispatch(wiring, bus.Caller{Conn: conn, ID: m.ID, ReceivedAt: r.receivedAt}, m)
+			event = dispatch(wiring, caller, m)
 		}
 
 		if event != nil {
