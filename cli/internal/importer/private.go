@@ -86,13 +86,13 @@ func markPrivate(ctx context.Context, gateway httpapi.Client, secrets [][]string
 		}
 	}
 
+	var keys []string // a key that is listed already is marked again, because only that waits until it holds everywhere
 	for _, path := range paths {
 		key := path[0]
-		isListed := slices.Contains(listed, key)
 		switch {
 		case tried[key] != nil:
 			tried[key] = errors.New(`its name is too long, or has white space or one of . , + / " \; rename it`)
-		case isListed:
+		case slices.Contains(listed, key):
 		case needed > shard.MaxPrivate:
 			tried[key] = fmt.Errorf("at most %d attributes can be, and this file needs %d; put several into one object",
 				shard.MaxPrivate, needed)
@@ -104,24 +104,29 @@ func markPrivate(ctx context.Context, gateway httpapi.Client, secrets [][]string
 					addCommand(key))
 			}
 		}
-
-		// A key that is listed already is marked again if possible, because only that waits until it holds everywhere.
 		if tried[key] == nil && !flags.DryRun {
-			switch err := httpapi.SetPrivate(gateway, key, true); {
-			case err == nil, isListed && httpapi.IsDenied(err):
-			case errors.Is(err, httpapi.ErrPermanent):
-				tried[key] = fmt.Errorf("%w; have an administrator run %s", err, addCommand(key))
-			default:
-				return marked, fmt.Errorf("%w: %s: %w", errNotPrivate, key, err)
-			}
+			keys = append(keys, key)
 		}
+	}
 
-		if tried[key] == nil && !isListed {
+	var failure error
+	for i, err := range httpapi.MakePrivate(gateway, keys) {
+		switch key := keys[i]; {
+		case err == nil, slices.Contains(listed, key) && httpapi.IsDenied(err):
+		case errors.Is(err, httpapi.ErrPermanent):
+			tried[key] = fmt.Errorf("%w; have an administrator run %s", err, addCommand(key))
+		default:
+			tried[key], failure = err, fmt.Errorf("%w: %s: %w", errNotPrivate, key, err)
+		}
+	}
+
+	for _, path := range paths {
+		if tried[path[0]] == nil && !slices.Contains(listed, path[0]) {
 			marked = append(marked, describePath(path))
 		}
 	}
 
-	return marked, nil
+	return marked, failure
 }
 
 // isStored reports whether a stored user has an attribute.

@@ -23,6 +23,7 @@ func markPrivate(ctx context.Context, j job) (_ job, err error) {
 		return j, unusableGateway(err)
 	}
 
+	var keys []string
 	for _, key := range manifest.PrivateAt(j.plan.Manifest, j.plan.At) {
 		isLeftAlone := j.plan.Fields != nil && j.plan.Fields.Paths != nil && !isNamed(j.plan, key)
 		if slices.Contains(j.private, key) || isLeftAlone {
@@ -42,16 +43,23 @@ func markPrivate(ctx context.Context, j job) (_ job, err error) {
 				"it with `tandem private add`\n", key)
 			continue
 		}
+		keys = append(keys, key)
+	}
 
-		if !j.flags.DryRun {
-			err = httpapi.SetPrivate(gateway, key, true)
+	failures := make([]error, len(keys))
+	if !j.flags.DryRun {
+		failures = httpapi.MakePrivate(gateway, keys)
+	}
+	for i, key := range keys {
+		if failures[i] == nil {
+			j.private = append(j.private, key)
+			reportPrivate(j, key)
+		} else if err == nil {
+			err = fmt.Errorf("no user was written, because the attribute %s must first be made private: %w", key, failures[i])
 		}
-		if err != nil {
-			return j, unusableGateway(fmt.Errorf("no user was written, because the attribute %s must first be made "+
-				"private: %w", key, err))
-		}
-		j.private = append(j.private, key)
-		reportPrivate(j, key)
+	}
+	if err != nil {
+		return j, unusableGateway(err)
 	}
 	if len(j.private) == 0 {
 		return j, nil
