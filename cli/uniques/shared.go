@@ -18,7 +18,7 @@ type Shared struct {
 func SharedValues(name string, groups [][]string, users []api.User) []Shared {
 	values := map[string][]Value{} // by id
 	for _, user := range users {
-		values[user.ID] = valuesOf([]string{name}, user)
+		values[user.ID] = ValuesOf([]string{name}, user)
 	}
 
 	shared := []Shared{}

@@ -139,18 +139,22 @@ func plainLength(data []byte, dialect Dialect) int {
 }
 
 // unquote returns the text of the quoted value that data starts with, and what follows its closing quote.
+// Like appendQuoted, it takes one loop for all quotes.
 func unquote(data []byte) (text string, rest []byte, closed bool) {
-	for end := 1; ; end++ {
-		n := bytes.IndexByte(data[end:], '"')
-		if n < 0 {
-			return "", nil, false
-		}
+	const usualBytes = 1 << 10
+	value := make([]byte, 0, usualBytes)
 
-		end += n + 1
-		if end == len(data) || data[end] != '"' {
-			return strings.ReplaceAll(string(data[1:end-1]), `""`, `"`), data[end:], true
+	for i := 1; i < len(data); i++ {
+		if data[i] == '"' {
+			i++
+			if i == len(data) || data[i] != '"' {
+				return string(value), data[i:], true
+			}
 		}
+		value = append(value, data[i])
 	}
+
+	return "", nil, false
 }
 
 // startsWithNickname reports whether a value has the form of `"Bob" Lind`, where the quotes are part of the text and
