@@ -85,6 +85,7 @@ func RunRocksDB(wiring *RocksDBWiring) {
 			}
 		}
 		if err == nil && work.Batch != nil {
+			store.NoteRangeDeletions(wiring.DB, work.Batch)
 			err = store.WriteWith(writer, work.Batch)
 		}
 

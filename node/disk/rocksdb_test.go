@@ -62,3 +62,22 @@ func TestFlushCoversTheWholeBacklog(t *testing.T) {
 		}
 	}
 }
+
+func TestScansSeeAWipeThatFollowsOtherRecords(t *testing.T) {
+	s := queuedBatches(t)
+	go RunRocksDB(WireRocksDB(s))
+
+	entries := store.EntriesPart(nodetest.EmptyCopy(s.DB, 0), nodetest.Entries(), true, 1)
+	wipe := store.JoinParts(nil, []store.Part{entries, store.WipePart(2, store.FamilyID(s.DB, 2))})
+	if err := bus.AwaitRocksDB(s.RocksDB, bus.RocksDBWork{Batch: wipe}); err != nil {
+		t.Fatal(err)
+	}
+
+	for at, want := range map[int]bool{0: true, 2: false} {
+		scan := store.OpenScan(s.DB, at)
+		if users := store.WalkKind(scan, []byte{shard.UserPrefix}); store.Advance(&users) != want {
+			t.Errorf("shard %d: got the first user %q, want one: %v", at, users.Key, want)
+		}
+		store.CloseScan(scan)
+	}
+}

@@ -84,28 +84,33 @@ func runWave(wiring *Wiring, jobs []unique.Job, began int64) ([]unique.Next, err
 // ask sends each request to the leader of its shard, and returns the responses in order.
 func ask(wiring *Wiring, wait time.Duration, requests ...*replica.Event) []shard.Reply {
 	views := wiring.State.Load().Views
+	replies := make([]shard.Reply, len(requests))
 	pending := make([]chan shard.Reply, len(requests))
-	var local []*replica.Event
+	local := map[*bus.ReplicaLoop][]*replica.Event{}
 
 	for i, e := range requests {
 		pending[i] = make(chan shard.Reply, 1)
 		e.Caller = pending[i]
 
-		leader := views[e.Shard].Leader
+		leader, loop := views[e.Shard].Leader, wiring.ByShard[e.Shard]
 		link := wiring.Links[leader].Load()
 		if leader == wiring.Self || e.Kind == replica.BarrierAsked {
-			local = append(local, e)
+			local[loop] = append(local[loop], e)
 		} else if link == nil || !bus.Offer(link.Relays, bus.Relay{Request: e}) {
-			pending[i] <- shard.Reply{Refusal: shard.Busy, Reason: "too many requests are being relayed to the leader"}
+			replies[i] = shard.Reply{Refusal: shard.Busy, Reason: "too many requests are being relayed to the leader"}
 		}
 	}
-	bus.SendRequests(wiring.Replicas, local)
+	for loop, events := range local {
+		loop.Requests <- events
+	}
 
 	ctx, cancel := context.WithTimeout(context.Background(), wait)
 	defer cancel()
 
-	replies := make([]shard.Reply, len(requests))
 	for i := range replies {
+		if replies[i].Refusal != 0 {
+			continue
+		}
 		select {
 		case replies[i] = <-pending[i]:
 		case <-ctx.Done():

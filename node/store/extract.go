@@ -130,7 +130,7 @@ func openFamily(db DB, dir, name string) (DB, error) {
 	db.staged = make([]atomic.Pointer[family], s+1)
 	db.families[s].Store(&family{handle: handles[1], id: handles[1].ID(), name: name})
 	db.ranges = &rangeDeletions{}
-	noteStoredRangeDeletions(db, db.families[s].Load())
+	noteRangeDeletion(db, handles[1].ID()) // its files may have some
 
 	return db, nil
 }

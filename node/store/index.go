@@ -33,6 +33,11 @@ func slotPrefix(i shard.Index) byte { return emailPrefix + 2*byte(i) }
 // from them.
 var ErrIndex = errors.New("corrupt index")
 
+// Outdated returns the error for an index record that does not fit its user.
+func Outdated(id string) error {
+	return fmt.Errorf("%w: the index record of the user %s is outdated", ErrIndex, id)
+}
+
 // AppendEmailPrefix appends the prefix of the records of an email.
 func AppendEmailPrefix(b []byte, hash uint32) []byte {
 	return binary.BigEndian.AppendUint32(append(b, emailPrefix), hash)

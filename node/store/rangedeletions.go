@@ -1,6 +1,10 @@
 package store
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/linxGnu/grocksdb"
+)
 
 // rangeDeletions marks the column families that may have a range deletion, by their ids. Only their scans need a second
 // iterator. Ids that share an element are marked together, which costs nothing but speed.
@@ -15,20 +19,27 @@ func noteRangeDeletion(db DB, family uint32) {
 	db.ranges[int(family)%len(db.ranges)].Store(&struct{}{})
 }
 
-// noteRangeDeletions must be called before a batch is written.
-func noteRangeDeletions(db DB, batch []byte) {
-	for rest := batch[min(batchPrefixSize, len(batch)):]; len(rest) > 0; {
-		var r record
-		r, rest, _ = cutRecord(rest) // RocksDB rejects a malformed batch
-		if r.tag == tagFamilyRange {
-			noteRangeDeletion(db, r.family)
+// NoteRangeDeletions must be called before a batch is written.
+func NoteRangeDeletions(db DB, data []byte) {
+	batch := grocksdb.WriteBatchFrom(data)
+	defer batch.Destroy()
+
+	for records := batch.NewIterator(); records.Next(); { // RocksDB rejects a malformed batch
+		if r := records.Record(); r.Type == grocksdb.WriteBatchCFRangeDeletion {
+			noteRangeDeletion(db, uint32(r.CF))
 		}
 	}
 }
 
-// noteStoredRangeDeletions must be called for a column family that was opened with its files.
-func noteStoredRangeDeletions(db DB, f *family) {
-	if sums, err := sumTables(db, f, allLevels); err != nil || sums.rangeDeletions > 0 {
-		noteRangeDeletion(db, f.id)
+// noteStoredRangeDeletions must be called once a database is open.
+func noteStoredRangeDeletions(db DB) {
+	for i := range numWithStaged(db) {
+		f := familyAt(db, i)
+		if f == nil {
+			continue
+		}
+		if sums, err := sumTables(db, f, allLevels); err != nil || sums.rangeDeletions > 0 {
+			noteRangeDeletion(db, f.id)
+		}
 	}
 }

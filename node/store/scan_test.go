@@ -1,9 +1,11 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"runtime"
 	"slices"
 	"strings"
@@ -130,53 +132,51 @@ func TestAWalkCrossesNoDeletedKeysBeyondItsEnd(t *testing.T) {
 	}
 }
 
-func TestAWipeHoldsHoweverItWasWrittenAndAfterARestart(t *testing.T) {
-	for name, write := range map[string]func(DB, []byte) error{
-		"directly": WriteBatch,
-		"by the writer": func(db DB, batch []byte) error {
-			writer, err := StartWriter(db)
-			mustDo(t, err)
-			defer writer.socket.Close()
-			return WriteWith(writer, batch)
-		},
-	} {
-		options := Options{Data: t.TempDir(), Shards: 2, CacheMB: 1}
-		db, err := openForTest(options)
-		mustDo(t, err)
-		db, err = AddFamilies(db, []int{0, 1})
-		mustDo(t, err)
-		check := func(when string) {
-			for s, want := range []int{0, 1} {
-				scan := OpenScan(db, s)
-				if got := keysOf(t, WalkKind(scan, []byte("d")), 9); len(got) != want || (scan.live == nil) != (s == 1) {
-					t.Errorf("%s, %s: shard %d has the keys %q, and the second iterator %v", name, when, s, got, scan.live)
-				}
-				CloseScan(scan)
-				mustDo(t, FlushShard(db, s))
+func TestAWipeHoldsAfterARestart(t *testing.T) {
+	options := Options{Data: t.TempDir(), Shards: 2, CacheMB: 1}
+	db, err := openForTest(options)
+	mustDo(t, err)
+	db, err = AddFamilies(db, []int{0, 1})
+	mustDo(t, err)
+	check := func(where string) {
+		for s, want := range []int{0, 1} {
+			scan := OpenScan(db, s)
+			if got := keysOf(t, WalkKind(scan, []byte("d")), 9); len(got) != want || (scan.live == nil) != (s == 1) {
+				t.Errorf("%s: shard %d has the keys %q, and the second iterator %v", where, s, got, scan.live)
 			}
-		}
-
-		for s := range 2 {
-			mustDo(t, db.rocks.PutCF(db.write, db.families[s].Load().handle, []byte("d1"), nil))
+			CloseScan(scan)
 			mustDo(t, FlushShard(db, s))
 		}
-		mustDo(t, write(db, JoinParts(nil, []Part{WipePart(0, FamilyID(db, 0))})))
-		check("in memory")
+		Close(db)
+	}
 
-		Close(db)
-		db, err = Open(options, Mode{})
-		mustDo(t, err)
-		check("in files")
-		Close(db)
+	for s := range 2 {
+		mustDo(t, db.rocks.PutCF(db.write, db.families[s].Load().handle, []byte("d1"), nil))
+		mustDo(t, FlushShard(db, s))
+	}
+	mustDo(t, WriteBatch(db, JoinParts(nil, []Part{WipePart(0, FamilyID(db, 0))})))
+	check("in memory")
+
+	db, err = Open(options, Mode{})
+	mustDo(t, err)
+	check("in files")
+}
+
+func TestEachWrapperBeginsWithItsCPointer(t *testing.T) {
+	for _, wrapper := range []any{grocksdb.DB{}, grocksdb.Options{}, grocksdb.WriteOptions{}, grocksdb.Iterator{}} {
+		if first := reflect.TypeOf(wrapper).Field(0); first.Name != "c" || first.Type.Kind() != reflect.Pointer {
+			t.Errorf("%T begins with %s %v", wrapper, first.Name, first.Type)
+		}
 	}
 }
 
 func TestAScanGivesAUserAsItWasWhenTheScanWasOpened(t *testing.T) {
 	db := openWithSmallFiles(t)
-	put := func(key string, lsn uint64) {
-		mustDo(t, db.rocks.PutCF(db.write, firstHandle(db), []byte(key), encodeValue(nil, &shard.Record{LSN: lsn})))
+	keyOf := func(id string) []byte { return shard.AppendKey(nil, 0, id) }
+	put := func(id string, lsn uint64) {
+		mustDo(t, db.rocks.PutCF(db.write, firstHandle(db), keyOf(id), encodeValue(nil, &shard.Record{LSN: lsn})))
 	}
-	want := map[string]uint64{"kept": 1, "updated": 2, "deleted": 3, "beyond written": 4}
+	want := map[string]uint64{"kept": 1, "updated": 2, "deleted": 3, "beyond-written": 4}
 	for key, lsn := range want {
 		put(key, lsn)
 	}
@@ -185,12 +185,12 @@ func TestAScanGivesAUserAsItWasWhenTheScanWasOpened(t *testing.T) {
 	defer CloseScan(scan)
 	put("updated", 5)
 	put("created", 6)
-	mustDo(t, db.rocks.DeleteCF(db.write, firstHandle(db), []byte("deleted")))
+	mustDo(t, db.rocks.DeleteCF(db.write, firstHandle(db), keyOf("deleted")))
 
 	want["created"] = 0
 	for key, lsn := range want {
-		if user, found, err := UserFrom(scan, []byte(key), 3); err != nil || user.LSN != lsn || found != (lsn > 0) {
-			t.Errorf("%s: got LSN %d, found %v and the error %v; want LSN %d", key, user.LSN, found, err, lsn)
+		if user, err := IndexedUser(scan, keyOf(key), 3); user.LSN != lsn || errors.Is(err, ErrIndex) != (lsn == 0) {
+			t.Errorf("%s: got LSN %d and the error %v, want LSN %d", key, user.LSN, err, lsn)
 		}
 	}
 }

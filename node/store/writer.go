@@ -27,9 +27,9 @@ import "C"
 import (
 	"fmt"
 	"os"
-	"reflect"
 	"unsafe"
 
+	"github.com/linxGnu/grocksdb"
 	"golang.org/x/sys/unix"
 )
 
@@ -39,10 +39,7 @@ import (
 // A goroutine that calls into C occupies one of the GOMAXPROCS scheduler slots until the runtime notices and takes the
 // slot back, which takes several ms (see proc.CoarseTimers). With GOMAXPROCS=1, calling RocksDB directly would
 // therefore stop the whole node for each batch.
-type Writer struct {
-	db     DB
-	socket *os.File
-}
+type Writer struct{ socket *os.File }
 
 // StartWriter starts a writer, which runs for the life of the process.
 func StartWriter(db DB) (Writer, error) {
@@ -58,19 +55,23 @@ func StartWriter(db DB) (Writer, error) {
 	options := (*C.rocksdb_writeoptions_t)(nativeHandle(db.write))
 	go C.serve_writes(rocks, options, C.int(sockets[1]))
 
-	return Writer{db: db, socket: os.NewFile(uintptr(sockets[0]), "the RocksDB writer's socket")}, nil
+	return Writer{socket: os.NewFile(uintptr(sockets[0]), "the RocksDB writer's socket")}, nil
 }
 
-// nativeHandle returns the C pointer that a grocksdb object wraps. Not all supported versions have a getter for it.
-func nativeHandle(object any) unsafe.Pointer {
-	wrapper := reflect.ValueOf(object).Elem()
-
-	return wrapper.FieldByName("c").UnsafePointer()
+// wrapper is a type of grocksdb whose C pointer our own C code needs.
+type wrapper interface {
+	grocksdb.DB | grocksdb.Options | grocksdb.WriteOptions | grocksdb.Iterator
 }
 
-// WriteWith is WriteBatch on the writer's thread. One goroutine may call it at a time.
+// nativeHandle returns the C pointer that a grocksdb object wraps, which is its first field. Not all supported versions
+// have a getter for it.
+func nativeHandle[T wrapper](object *T) unsafe.Pointer {
+	return *(*unsafe.Pointer)(unsafe.Pointer(object))
+}
+
+// WriteWith is WriteBatch on the writer's thread. One goroutine may call it at a time. Unless the batch is a result of
+// MergeParts, it must first call NoteRangeDeletions.
 func WriteWith(w Writer, data []byte) error {
-	noteRangeDeletions(w.db, data)
 	batch := C.rocksdb_writebatch_create_from((*C.char)(unsafe.Pointer(&data[0])), C.size_t(len(data)))
 	native := unsafe.Pointer(batch) // the writer's thread frees the batch
 

@@ -110,7 +110,7 @@ func markPrivate(ctx context.Context, gateway httpapi.Client, secrets [][]string
 	}
 
 	var failure error
-	for i, err := range httpapi.MakePrivate(gateway, keys) {
+	for i, err := range bulk.MakePrivate(gateway, keys) {
 		switch key := keys[i]; {
 		case err == nil, slices.Contains(listed, key) && httpapi.IsDenied(err):
 		case errors.Is(err, httpapi.ErrPermanent):

@@ -10,6 +10,7 @@ import (
 
 	"tandem/cli/backup"
 	"tandem/cli/backup/manifest"
+	"tandem/cli/internal/bulk"
 	"tandem/cli/userfile/systems"
 	"tandem/client/httpapi"
 )
@@ -48,7 +49,7 @@ func markPrivate(ctx context.Context, j job) (_ job, err error) {
 
 	failures := make([]error, len(keys))
 	if !j.flags.DryRun {
-		failures = httpapi.MakePrivate(gateway, keys)
+		failures = bulk.MakePrivate(gateway, keys)
 	}
 	for i, key := range keys {
 		if failures[i] == nil {
