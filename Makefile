@@ -159,7 +159,7 @@ bench: build ## run a minute of CRUD load with a node kill and restart, and chec
 PEERS_GO := GOFLAGS='-buildvcs=false $(BUILDFLAGS)' go -C bench/peers
 TOOLS_GO := GOFLAGS='-buildvcs=false $(BUILDFLAGS)' go -C bench/tools
 
-compare: build ## compare with PostgreSQL, etcd and NATS, in about 35 minutes; SYNC_DELAY=time added to each durable write, such as 2ms, ARGS=extra flags
+compare: build ## compare with PostgreSQL, etcd and NATS, in about 40 minutes; SYNC_DELAY=time added to each durable write, such as 2ms, ARGS=extra flags
 	@echo "building bin/peers (the first time takes a few minutes)"
 	@$(PEERS_GO) build -o ../../bin/peers/ . github.com/nats-io/nats-server/v2
 	@$(PEERS_GO) build -o ../../bin/peers/etcd go.etcd.io/etcd/server/v3

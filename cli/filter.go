@@ -35,8 +35,8 @@ type searchFlags struct {
 	Search        *exactText  `parameter:"q" help:"Only the users whose name or email contains these words, ignoring case and accents." short:"q" placeholder:"TEXT" env:"-"`
 	Where         []exactText `parameter:"attributes.*" help:"Only the users whose attribute KEY is TEXT, or is an array that contains it. Repeatable." placeholder:"KEY=TEXT" sep:"none" env:"-"`
 	CreatedAfter  *exactText  `parameter:"created_after" help:"Only the users created after this RFC 3339 time, or the start of this date in UTC." placeholder:"TIME" env:"-"`
-	CreatedBefore *exactText  `parameter:"created_before" help:"Only the users created before such a time." placeholder:"TIME" env:"-"`
-	UpdatedAfter  *exactText  `parameter:"updated_after" help:"Only the users last updated after such a time." placeholder:"TIME" env:"-"`
+	CreatedBefore *exactText  `parameter:"created_before" help:"Only the users created before this time, written as for --created-after." placeholder:"TIME" env:"-"`
+	UpdatedAfter  *exactText  `parameter:"updated_after" help:"Only the users last updated after this time, written as for --created-after." placeholder:"TIME" env:"-"`
 }
 
 // Validate is called by kong. It leaves the values to the gateway, which also rejects an empty text or time.

@@ -30,9 +30,9 @@ type importFlags struct {
 	DateOrder   string   `help:"dmy or mdy. Needed if a date is ambiguous, such as 05/04/2023." enum:",dmy,mdy" default:"" placeholder:"ORDER"`
 	Decimal     string   `help:"Decimal mark in the file: point or comma. Needed if a number is ambiguous, such as 1,200." enum:",point,comma" default:"" placeholder:"MARK"`
 	Sheet       string   `help:"Sheet to read from an xlsx file. Needed if several have users." placeholder:"NAME"`
-	DryRun      bool     `name:"dry-run" help:"Check the file, and show its first users or what would change. Only a comparison with the stored users contacts the gateway."`
+	DryRun      bool     `name:"dry-run" help:"Check the file, and show its first users or what would change. It contacts the gateway only for edits, --match, merge, or replace with --from."`
 	Match       string   `help:"Find existing users by email, or by a unique attribute such as attributes.username, instead of by id." placeholder:"FIELD" env:"-"`
-	OnConflict  string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, merge changes only what the file has, and replace overwrites the user. The default is fail, or merge with --match and no --from." enum:",fail,skip,merge,replace" default:"" placeholder:"MODE"`
+	OnConflict  string   `help:"What to do if a user exists: fail rejects the line, skip keeps the user, merge changes only what the file has, and replace overwrites all but its private attributes and those for which a table has no column. The default is fail, or merge with --match and no --from." enum:",fail,skip,merge,replace" default:"" placeholder:"MODE"`
 	TrustEdits  bool     `help:"In a file from export --editable, also apply apparent accidents, such as moved cells or lost zeros." env:"-"`
 	TrustIDs    bool     `name:"trust-ids" help:"With --from, also merge or replace a stored user that has an account's id but seems to be another person." env:"-"`
 	First       int      `help:"Line number to start at. An interrupted import prints it." default:"1"`
