@@ -37,7 +37,7 @@ func Tell(format string, a ...any) {
 func Warn(format string, a ...any) { Tell("%s: %s", proc.Program(), fmt.Sprintf(format, a...)) }
 
 // UntilStopped returns a context that ends at the first termination signal, or when stdout or stderr loses its reader.
-// At a further SIGINT or SIGTERM, the process exits with exitCode, and its guards kill the clusters that it started.
+// At a second SIGINT or SIGTERM, the process exits with exitCode, and its guards kill the clusters that it started.
 func UntilStopped(exitCode int) context.Context {
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
@@ -51,36 +51,33 @@ func UntilStopped(exitCode int) context.Context {
 	// killing the process before it has cleaned up.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE, syscall.SIGXFSZ)
 
-	ctx, cancel := context.WithCancel(context.Background())
-	go watchSignals(signals, cancel, exitCode)
-
-	return ctx
-}
-
-// watchSignals is the goroutine behind UntilStopped. It never returns.
-func watchSignals(signals <-chan os.Signal, cancel context.CancelFunc, exitCode int) {
 	closed := make(chan string, 2)
 	go awaitClosed(1, "standard output", closed)
 	go awaitClosed(2, "standard error", closed)
 
-	var reason string
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		watchSignals(signals, closed, cancel)
+		os.Exit(exitCode) // killing the cluster from here would let the other goroutines report that as a crash
+	}()
+
+	return ctx
+}
+
+// watchSignals calls cancel at the first signal or closed output, and returns at the second signal. A closed output
+// does not count as a signal, because one Ctrl-C in a pipeline causes both, in either order.
+func watchSignals(signals <-chan os.Signal, closed <-chan string, cancel context.CancelFunc) {
 	select {
 	case s := <-signals:
-		reason = s.String()
+		cancel()
+		Warn("%s: stopping; press Ctrl-C once more to exit immediately\n", s)
 	case name := <-closed:
-		reason = name + " was closed"
+		cancel()
+		Warn("%s was closed: stopping\n", name)
+		<-signals
 	}
-	cancel()
-	Warn("%s: stopping; press Ctrl-C once more to exit immediately\n", reason)
 
-	for s := range signals {
-		// A second SIGHUP does not force an exit: when a terminal closes, both the kernel and the shell may send one.
-		if s == syscall.SIGHUP {
-			continue
-		}
-
-		// Killing the cluster from here would let the other goroutines report that as a crash.
-		os.Exit(exitCode)
+	for <-signals == syscall.SIGHUP { // when a terminal closes, both the kernel and the shell may send one
 	}
 }
 
