@@ -49,6 +49,9 @@ func TestConstraintIsVerifiedAfterACleanUp(t *testing.T) {
 		t.Errorf("metrics: got %v conflicts and checking %v, want at least 2, and 1", conflicts, checking)
 	}
 
+	// A repeated check finds all three users in the reservation, but only two of them have to change.
+	c.expectTandem("index create email --unique -o json", 5, `"conflicts":2,`)
+
 	c.mustTandem("user", "delete", "b")
 	c.expectTandem("index create email --unique", 5, "\"ada@example.org\": a c\n")
 	c.mustTandem("user", "update", "c", "--email", "c@example.org")

@@ -384,9 +384,9 @@ func (w *simWorld) walkUsers(n *simNode, key walkKey, c shard.Constraint, barrie
 			proceed()
 		default:
 			w.startOnNode(n, unique.Walk(user.ID, values[0]), func(next unique.Next) {
-				if ok = next.Reply.Refusal == 0; len(next.Holders) > 1 {
+				if ok = next.Reply.Refusal == 0; unique.IsDuplicate(user.ID, next.Holders) {
 					w.counters["unique: a walk finds a shared value"]++
-					walk.conflicts = append(walk.conflicts, next.Holders[1:]...)
+					walk.conflicts = append(walk.conflicts, user.ID)
 				}
 				values = values[1:]
 				proceed()

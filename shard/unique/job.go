@@ -1,6 +1,10 @@
 package unique
 
-import "tandem/shard"
+import (
+	"slices"
+
+	"tandem/shard"
+)
 
 // goal is what a job is for.
 type goal uint8
@@ -87,6 +91,10 @@ func Walk(id string, v Value) Job {
 	return Job{goal: walking, user: shard.Record{ID: id}, wanted: []Value{v}}
 }
 
+// IsDuplicate reports whether a walked user has the value of an earlier holder (rule R71). Holders keep their order,
+// so a repeated walk counts the same users as the first.
+func IsDuplicate(id string, holders []string) bool { return slices.Index(holders, id) > 0 }
+
 // Sweep returns the job that deletes a reservation if it is stale.
 func Sweep(r shard.Record) Job {
 	job := Job{goal: sweeping, wanted: []Value{{Reservation: r.ID}}}
@@ -128,7 +136,7 @@ type Next struct {
 	Pause    int64     // ns to wait before sending, so that jobs that race for a value do not undo each other for ever
 
 	Reply   shard.Reply // the result of a write or a lookup
-	Holders []string    // the result of a walk; more than one means that the value is shared
+	Holders []string    // the result of a walk: the users with the value, in the order in which they were found
 }
 
 func single(kind Kind, c shard.Change) Next {
