@@ -25,6 +25,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"runtime"
 	"slices"
 	"unsafe"
 
@@ -38,11 +39,16 @@ const (
 	maxCopyAhead = 16 << 10
 )
 
+// yieldEvery is how many bytes a walk reads before it lets other goroutines run. A node may have only one thread, and
+// Go would preempt the walk only after 10 ms, for which a request would then wait at each of its steps.
+const yieldEvery = 16 << 10
+
 // Walk iterates over a range of a Scan's keys, in order. A scan supports one walk at a time. Unlike ReadUsers, a walk
 // does not verify the users against the stored bucket counts.
 type Walk struct {
 	Key, Value []byte // valid until the scan is used again
 	Err        error  // why Advance returned false; nil at the end of the range
+	Yielded    bool   // the last Advance let other goroutines run
 
 	scan     Scan
 	from, to []byte // the bounds; to is excluded
@@ -51,6 +57,7 @@ type Walk struct {
 	aligned  bool   // the iterator scan.live is positioned at Key
 
 	buffer, unread []byte // the entries that were copied ahead; those after Key
+	unyielded      int    // bytes read since other goroutines last had a turn
 }
 
 // NewWalk returns a walk over the keys from from up to, but excluding, to. RocksDB gets both bounds. Otherwise it would
@@ -70,6 +77,12 @@ func Advance(w *Walk) bool {
 	live := w.scan.live
 	if all == nil {
 		return false
+	}
+
+	w.unyielded += len(w.Key) + len(w.Value)
+	if w.Yielded = w.unyielded >= yieldEvery; w.Yielded {
+		w.unyielded = 0
+		runtime.Gosched()
 	}
 
 	// With one iterator, a forward walk copies its entries ahead, which saves four calls into C for most keys.
