@@ -278,7 +278,7 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 
 		text, stripped, err := encode(page.Users, at.cursor == "", page.Next == "")
 		if err == nil {
-			_, err = out.Write(text)
+			err = writePage(out, text, at.bytes)
 		}
 		if err != nil {
 			return at, summary, fmt.Errorf("%w: %w", command.ErrOutput, err)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -129,4 +130,42 @@ func TestExportNamesTheFormatForAJSONFile(t *testing.T) {
 		}
 	}
 	expectUsageError(t, "--format json", "export", "-o", "json", "--gateway", r.URL)
+}
+
+// syncedFile records its size at each sync.
+type syncedFile struct {
+	bytes.Buffer
+	synced []int
+}
+
+func (f *syncedFile) Sync() error {
+	f.synced = append(f.synced, f.Len())
+	return nil
+}
+
+func TestExportSyncsAFileAsItGrows(t *testing.T) {
+	var file syncedFile
+	page := make([]byte, 3<<20)
+	for range 9 {
+		if err := writePage(&file, page, int64(file.Len())); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if want := []int{9 << 20, 18 << 20, 24 << 20}; !slices.Equal(file.synced, want) {
+		t.Errorf("got syncs at %v bytes, want %v", file.synced, want)
+	}
+}
+
+func TestExportDoesNotSyncAPipe(t *testing.T) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	defer writer.Close()
+
+	if err := writePage(writer, []byte("{}\n"), syncEvery-1); err != nil {
+		t.Error(err)
+	}
 }

@@ -99,6 +99,23 @@ func reopenPart(path string, at checkpoint) (*os.File, error) {
 	return file, nil
 }
 
+// syncEvery is how many bytes an export writes between two syncs. One sync of a whole file would stall the writes of
+// any node on the same disk beyond the latency budget.
+const syncEvery = 8 << 20
+
+// writePage appends a page to an output that has size bytes.
+func writePage(out io.Writer, page []byte, size int64) error {
+	if _, err := out.Write(page); err != nil {
+		return err
+	}
+
+	isDue := size%syncEvery+int64(len(page)) >= syncEvery
+	if file, ok := out.(interface{ Sync() error }); ok && isDue && !mayBlock(out) {
+		return file.Sync()
+	}
+	return nil
+}
+
 // publishExport gives a complete .part file its final name. It fails if another export has replaced that file.
 func publishExport(part *os.File) error {
 	if err := part.Sync(); err != nil {
