@@ -80,7 +80,8 @@ func Advance(w *Walk) bool {
 	}
 
 	w.unyielded += len(w.Key) + len(w.Value)
-	if w.Yielded = w.unyielded >= yieldEvery; w.Yielded {
+	w.Yielded = w.unyielded >= yieldEvery
+	if w.Yielded {
 		w.unyielded = 0
 		runtime.Gosched()
 	}
