@@ -83,6 +83,11 @@ func onDiskError(r *State, e *Event, out []Effect) []Effect {
 	return append(out, streamError(r, r.Backing.Upstream, shard.DiskError, e.Reason))
 }
 
+// HeedsCorruption reports whether a read's corruption counts against a replica. It does not while the data that was
+// read is waiting to be deleted, or each read would have the replica dropped once more (rule R27). A witness keeps its
+// suffix through a wipe.
+func HeedsCorruption(r *State) bool { return r.Log.Wiping == 0 || isWitness(r) }
+
 // onCorruption marks the replica as corrupt. The replica then serves nothing and accepts no entries until its data has
 // been deleted for a rebuild.
 func onCorruption(r *State, e *Event, out []Effect) []Effect {
