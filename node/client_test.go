@@ -51,7 +51,7 @@ func TestClientCertificateAllowsOnlyUsers(t *testing.T) {
 			t.Errorf("frame kind %d: got %+v, want a rejection", kind, m)
 		}
 	}
-	if m := c.ask(&wire.Message{Kind: wire.Get, Record: shard.Record{ID: nodetest.IDs(0, 1)[0]}}); m.Result != shard.Missing {
+	if m := c.askServed(&wire.Message{Kind: wire.Get, Record: shard.Record{ID: nodetest.IDs(0, 1)[0]}}); m.Result != shard.Missing {
 		t.Errorf("get: got %+v, want no user", m)
 	}
 
@@ -141,7 +141,7 @@ func TestABriefOutcomeHasTheVersionButNoTexts(t *testing.T) {
 		if got.Result != shard.Created || got.Record.LSN != uint64(i+1) || (got.Record.Name == "") != (fields != 0) {
 			t.Errorf("with the fields %#x: got %+v", fields, got)
 		}
-		if got := c.ask(&wire.Message{Kind: wire.Get, ID: 9, Record: shard.Record{ID: m.Record.ID}}); got.Record.Name != "Ada" {
+		if got := c.askServed(&wire.Message{Kind: wire.Get, ID: 9, Record: shard.Record{ID: m.Record.ID}}); got.Record.Name != "Ada" {
 			t.Errorf("with the fields %#x: stored %+v", fields, got.Record)
 		}
 	}

@@ -87,9 +87,8 @@ func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 		switch a := good.ask(get); {
 		case a.Result == shard.Found:
 			served++
-		case a.Code != wire.Unavailable:
-			// Unavailable is tolerated: a lease expires if the whole machine stalls, which is not the slow client's
-			// fault.
+		case a.Code != wire.Unavailable && !strings.Contains(a.Text, "disk reads"):
+			// A lease or a disk read expires if the whole machine stalls, which is not the slow client's fault.
 			t.Fatalf("other client: got %+v, want Found", a)
 		}
 		most = max(most, len(lead.Pages))

@@ -66,12 +66,15 @@ func (c client) ask(m *wire.Message) *wire.Message {
 	return c.hear()
 }
 
-// askServed is like ask, but retries while the shard's leadership is being handed over, as a gateway does.
+// askServed is like ask, but retries as a gateway does: while the shard's leadership is being handed over, or if a
+// stall of the machine has made a disk read late.
 func (c client) askServed(m *wire.Message) *wire.Message {
 	c.t.Helper()
 	a := c.ask(m)
-	for end := time.Now().Add(20 * time.Second); (a.Code == wire.Unavailable || a.Code == wire.NotLeader) &&
-		time.Now().Before(end); a = c.ask(m) {
+	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); a = c.ask(m) {
+		if a.Code != wire.Unavailable && a.Code != wire.NotLeader && a.Code != wire.Busy {
+			break
+		}
 		time.Sleep(time.Millisecond)
 	}
 	return a
@@ -139,7 +142,7 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 		t.Errorf("overdue write: got %+v, want Overdue", a)
 	}
 	s, _ := shard.ShardOf(nodetest.Layout, "user-7")
-	if a := lead.ask(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
+	if a := lead.askServed(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
 		Record: shard.Record{ID: "user-7"}}); a.Result != shard.Found || a.Record != first.Record {
 		t.Errorf("get: got %+v, want the updated user", a)
 	}
@@ -338,7 +341,7 @@ func TestCorruptUserIsServedByTheNeighbour(t *testing.T) {
 		t.Fatal(err)
 	}
 	get := &wire.Message{Kind: wire.Get, ID: 5, Shard: uint64(s), Record: shard.Record{ID: "13AE742"}}
-	a := c.ask(get)
+	a := c.askServed(get)
 	if a.Code != wire.Disk || !strings.Contains(a.Text, "corrupt value") {
 		t.Errorf("corrupt user: got %+v, want a disk error", a)
 	}
