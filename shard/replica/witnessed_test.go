@@ -32,3 +32,27 @@ func TestEachRenewalWaitsLongerForTheWitness(t *testing.T) {
 		}
 	}
 }
+
+// However long a connected witness has granted no lease, both remedies are still tried (rules R46, R121).
+func TestASilentWitnessGetsNewEpochsAndASuccessorInTurn(t *testing.T) {
+	const now = 60 * second
+	for _, c := range []struct {
+		lateFor, epochAge int64
+		want              shard.Notice
+	}{
+		{2 * second, 2 * second, shard.WitnessSilent},
+		{2 * second, 50 * second, shard.WitnessSilent},
+		{40 * second, 2 * second, shard.WitnessLate},
+		{40 * second, 6 * second, shard.WitnessSilent},
+		{40 * second, 50 * second, shard.WitnessSilent},
+	} {
+		r, _ := drive(replicaAt(0, witnessed, 0), Event{Kind: StreamUp, Node: witnessed.Witness.Node, Stream: 1, Now: 1})
+		r.Leading.WitnessLateFrom, r.Witness.Since = now-c.lateFor, now-c.epochAge
+
+		_, effects := drive(r, Event{Kind: Ticked, Now: now})
+		if got := notices(effects, c.want); got != 1 {
+			t.Errorf("late for %d s, in an epoch of %d s: got %d notices of kind %d, want 1", c.lateFor/second,
+				c.epochAge/second, got, c.want)
+		}
+	}
+}

@@ -29,7 +29,7 @@
 // follows the status's advice. recovery_check_test.go lists their further checks. lastcopy_test.go has scripts
 // of such faults that put a shard's best copy at risk.
 //
-// With the option successor, a backup and then its witness fail among four to seven nodes, and a third event often
+// With the option successor, a backup and then its witness fail among three to seven nodes, and a third event often
 // meets the filling of another witness (successor_test.go).
 //
 // # Clocks

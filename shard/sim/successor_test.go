@@ -9,7 +9,7 @@ import (
 	"tandem/shard/replica"
 )
 
-// This file has the runs with the option successor. In a cluster of four to seven nodes, the backup of shard 0 is
+// This file has the runs with the option successor. In a cluster of three to seven nodes, the backup of shard 0 is
 // killed, and then its witness fails. A third event follows, often at the worst moment for the witness's successor
 // (rule R121).
 
@@ -37,12 +37,21 @@ func planSuccessor(seed uint64, rng *rand.Rand) plan {
 	if p.script == successorWiped { // Raft needs a majority without three nodes
 		p.layout = shard.Layout{Nodes: 7, Shards: 7}
 	}
+	if p.layout.Nodes == 4 && p.script != witnessCramped && seed%2 == 0 {
+		p.layout.Nodes = 3
+	}
 	p.slots, p.slow = p.layout.Nodes, slices.Repeat([]int64{2 * ms}, p.layout.Nodes)
 
 	p.length = 3500 * ms
 	if p.script == suffixPruned || rng.IntN(3) == 0 { // the first writes leave the leader's memory
 		p.secondFaultAfter, p.think = shard.RememberFor+1000*ms, 60*ms
 		p.length += p.secondFaultAfter
+	}
+
+	p.witnessAwayFor = 1500 * ms
+	if p.layout.Nodes == 3 { // long enough to count as hung, although no node can succeed it
+		p.witnessAwayFor += 6000 * ms
+		p.length += 6000 * ms
 	}
 
 	return p
@@ -74,9 +83,9 @@ func (w *simWorld) runSuccessorScript(v shard.View, p, q, k *simNode) {
 	} else {
 		w.cutOff(k)
 	}
-	if len(w.nodes) == 4 { // no majority is left, so the shard must wait for either node
-		w.after(1500*ms, func() { w.bootNow(drawOne(w.rng, q, k)); w.endPartitions() })
-		w.expect(3000*ms, "R50: the shard was not served once a node had returned", func() bool {
+	if len(w.nodes) <= 4 { // no majority is left, so the shard must wait for either node
+		w.after(w.plan.witnessAwayFor, func() { w.bootNow(drawOne(w.rng, q, k)); w.endPartitions() })
+		w.expect(w.plan.witnessAwayFor+1500*ms, "R50: the shard was not served once a node had returned", func() bool {
 			return w.hasMajority(func(n *simNode) bool { return n.up && !w.cut[n.number][p.number] }) && w.serves(p, 0)
 		})
 		return
