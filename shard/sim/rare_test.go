@@ -45,7 +45,7 @@ var rareRuns = map[rare]run{
 	lossOnAddedNode:      {options: withRecovery, seed: 117093590311692286},
 	emptySuffixReturns:   {options: product, seed: 35586},
 	strandedWithoutViews: {options: noWitness, seed: 189151184349561068},
-	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 49541437559694498},
+	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 85570234578658466},
 	requestAfterTrigger:  {options: withResize | upgrade, seed: 135107988821143197},
 	corruptAsFormerGoes:  {options: lastCopy, seed: 499},
 	nearlyFullBlocker:    {options: withHealing, seed: 153124263358814344},
