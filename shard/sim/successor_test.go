@@ -37,7 +37,7 @@ func planSuccessor(seed uint64, rng *rand.Rand) plan {
 	if p.script == successorWiped { // Raft needs a majority without three nodes
 		p.layout = shard.Layout{Nodes: 7, Shards: 7}
 	}
-	if p.layout.Nodes == 4 && p.script != witnessCramped && seed%2 == 0 {
+	if p.layout.Nodes == 4 && p.script != witnessCramped && seed%2 == 0 { // with three nodes, no successor exists
 		p.layout.Nodes = 3
 	}
 	p.slots, p.slow = p.layout.Nodes, slices.Repeat([]int64{2 * ms}, p.layout.Nodes)
@@ -49,7 +49,7 @@ func planSuccessor(seed uint64, rng *rand.Rand) plan {
 	}
 
 	p.witnessAwayFor = 1500 * ms
-	if p.layout.Nodes == 3 { // long enough to count as hung, although no node can succeed it
+	if p.layout.Nodes == 3 { // long enough to count as hung
 		p.witnessAwayFor += 6000 * ms
 		p.length += 6000 * ms
 	}
