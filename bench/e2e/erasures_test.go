@@ -10,7 +10,8 @@ import (
 	"tandem/shard"
 )
 
-// erasedHashes returns the hashes in the erasures of all shards, sorted.
+// erasedHashes returns the hashes in the erasures of all shards, sorted and each once. A request that is repeated, also
+// by the gateway after a stall, logs another erasure with the same hash.
 func (c *testCluster) erasedHashes() (hashes []string) {
 	c.t.Helper()
 	for s := range c.plan.Shards {
@@ -28,7 +29,7 @@ func (c *testCluster) erasedHashes() (hashes []string) {
 	}
 	slices.Sort(hashes)
 
-	return hashes
+	return slices.Compact(hashes)
 }
 
 func TestErasuresOutlastSweepsAndRepairs(t *testing.T) {
@@ -47,6 +48,7 @@ func TestErasuresOutlastSweepsAndRepairs(t *testing.T) {
 		want = append(want, shard.ErasureHash(id))
 	}
 	slices.Sort(want)
+	c.eventually(204, "PUT", api.ErasuresPath+"/u2", "") // a repeat
 	c.eventually(201, "POST", "/api/user", account("u1", "u2@example.org", ""))
 	for _, query := range []string{"shard=6", "shard=x", "after=1", "after=1.2x"} {
 		c.must(400, "GET", api.ErasuresPath+"?"+query, "")
