@@ -59,8 +59,7 @@ func (c *aggregated) write(status int, method, id string, group int) {
 		path, body = path+"/"+id, ""
 	}
 
-	key := strconv.FormatInt(time.Now().UnixNano(), 10)
-	c.want[id] = userOf(c.eventually(status, method, path, body, "Idempotency-Key", key))
+	c.want[id] = userOf(c.eventually(status, method, path, body))
 }
 
 // read reads a user through the gateway. It returns the user, and the source from which the gateway read it.

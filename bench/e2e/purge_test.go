@@ -100,10 +100,7 @@ func (c *testCluster) writeMarked(want int, method, prefix, name, email string) 
 func (c *testCluster) deleteMarked(prefix string) {
 	c.t.Helper()
 	for i := range markedUsers {
-		// A retry gets 404 if the attempt that got 503 was applied.
-		if got, err := c.retryUntil(204, "DELETE", fmt.Sprint("/api/user/", prefix, i), ""); err != nil && got.status != 404 {
-			c.t.Fatal(err)
-		}
+		c.eventually(204, "DELETE", fmt.Sprint("/api/user/", prefix, i), "")
 	}
 }
 

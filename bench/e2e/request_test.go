@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -81,8 +82,9 @@ func (c *testCluster) must(want int, method, path, body string, headers ...strin
 	return got
 }
 
-// eventually is like must, but retries on 503. A create that got 503 may still have been applied, so 409 on a retry
-// counts as success.
+// eventually is like must, but retries on 503. A write that got 503 may still have been applied, so a write of one user
+// gets an Idempotency-Key. A create may be retried for longer than its key is remembered, so 409 on a retry counts as
+// success.
 func (c *testCluster) eventually(want int, method, path, body string, headers ...string) reply {
 	c.t.Helper()
 	got, err := c.retryUntil(want, method, path, body, headers...)
@@ -92,6 +94,10 @@ func (c *testCluster) eventually(want int, method, path, body string, headers ..
 
 // retryUntil is like eventually, but returns an error instead of failing the test, so other goroutines can call it.
 func (c *testCluster) retryUntil(want int, method, path, body string, headers ...string) (reply, error) {
+	if method != "GET" && strings.HasPrefix(path, "/api/user") && !strings.HasPrefix(path, "/api/user/batch") {
+		headers = append([]string{"Idempotency-Key", rand.Text()}, headers...) // a key of the caller replaces it
+	}
+
 	again := false
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
 		got, err := c.ask(method, path, body, headers...)

@@ -84,7 +84,7 @@ func (c *testCluster) passEmailOn(users []workload.User) (former, heir workload.
 	c.t.Helper()
 	former, heir = c.usersOf(users, 0)[0], c.usersOf(named("heir", "Eve", 50), 2)[0]
 	heir.Email = former.Email
-	c.eventually(http.StatusNoContent, "DELETE", "/api/user/"+former.ID, "", "Idempotency-Key", former.ID)
+	c.eventually(http.StatusNoContent, "DELETE", "/api/user/"+former.ID, "")
 	c.eventually(http.StatusCreated, "POST", "/api/user", userJSON(heir))
 
 	return former, heir
@@ -99,7 +99,7 @@ func (c *testCluster) resolveAfterLoss(users []workload.User, heir workload.User
 		return u.State == "checking" && u.AfterLoss && conflicts
 	})
 
-	c.eventually(http.StatusNoContent, "DELETE", "/api/user/"+heir.ID, "", "Idempotency-Key", heir.ID)
+	c.eventually(http.StatusNoContent, "DELETE", "/api/user/"+heir.ID, "")
 	c.checkEmails()
 	c.holdsConstraint(users)
 }

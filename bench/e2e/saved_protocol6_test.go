@@ -55,7 +55,7 @@ func TestSavedImportsDeriveTheSameIDs(t *testing.T) {
 
 	for id := range users {
 		if !strings.HasPrefix(id, "u") {
-			c.eventually(204, "DELETE", "/api/user/"+id, "", "Idempotency-Key", id)
+			c.eventually(204, "DELETE", "/api/user/"+id, "")
 		}
 	}
 	if deleted := len(users) - int(c.count()); deleted != 8 {

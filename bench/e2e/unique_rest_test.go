@@ -22,7 +22,7 @@ func (c *testCluster) raceSignUps(email string) (winner string) {
 	for i := range replies {
 		id := fmt.Sprint(strings.TrimSuffix(email, "@x"), "-", i)
 		racers.Go(func() {
-			replies[i], _ = c.retryUntil(201, "POST", "/api/user", signUpBody(id, email), "Idempotency-Key", id)
+			replies[i], _ = c.retryUntil(201, "POST", "/api/user", signUpBody(id, email))
 		})
 	}
 	racers.Wait()
@@ -71,12 +71,9 @@ func TestUniqueValuesOverREST(t *testing.T) {
 	}
 	race("before")
 
-	// Each write has a key, so that it can be repeated after a 503.
-	keys := 0
 	write := func(status int, method, path, body string, headers ...string) {
 		t.Helper()
-		keys++
-		got := c.eventually(status, method, "/api/user"+path, body, append(headers, "Idempotency-Key", fmt.Sprint(keys))...)
+		got := c.eventually(status, method, "/api/user"+path, body, headers...)
 		if got.status != status {
 			t.Fatalf("%s %s: got %+v, want %d", method, body, got, status)
 		}
