@@ -21,8 +21,11 @@ const (
 	PageBytes = MaxFrame / 2
 )
 
-// minReadStep is how many bytes of a body ReadFrame makes room for before any have arrived.
-const minReadStep = 4096
+// ReadFrame reads a body in steps, whose sizes grow between these.
+const (
+	minReadStep = 4 << 10
+	maxReadStep = 16 << 10
+)
 
 // ErrFrame is wrapped by every error for a malformed frame. The error gives the byte offset and what was expected.
 var ErrFrame = errors.New("bad frame")
@@ -35,11 +38,15 @@ var ErrChecksum = errors.New("bad checksum")
 //
 // It returns io.EOF between frames, io.ErrUnexpectedEOF within a frame, ErrFrame for a bad header, or r's error.
 func ReadFrame(r *bufio.Reader, scratch []byte) ([]byte, error) {
-	return ReadFrameUpTo(r, scratch, MaxFrame)
+	return ReadFrameUpTo(r, scratch, MaxFrame, nil)
 }
 
 // ReadFrameUpTo is ReadFrame with a custom size limit, for peers that have no reason to send large frames.
-func ReadFrameUpTo(r *bufio.Reader, scratch []byte, maxSize int) ([]byte, error) {
+//
+// progress, unless it is nil, is called between the steps of a body. A caller that times out a silent peer starts its
+// wait anew there, or a large frame would never cross a slow link (rule R19). Fewer bytes than a step do not count:
+// after a garbled length, the peer's pongs would keep the connection waiting for a frame that does not exist.
+func ReadFrameUpTo(r *bufio.Reader, scratch []byte, maxSize int, progress func()) ([]byte, error) {
 	header, err := r.Peek(HeadSize)
 	if err == io.EOF && len(header) > 0 {
 		return nil, io.ErrUnexpectedEOF
@@ -62,7 +69,10 @@ func ReadFrameUpTo(r *bufio.Reader, scratch []byte, maxSize int) ([]byte, error)
 	// Read in steps that at most double the body, so that memory is spent only on bytes that have arrived.
 	body := scratch[:0]
 	for len(body) < size {
-		step := min(size-len(body), max(len(body), minReadStep))
+		if len(body) > 0 && progress != nil {
+			progress()
+		}
+		step := min(size-len(body), max(len(body), minReadStep), maxReadStep)
 		body = slices.Grow(body, step)[:len(body)+step]
 
 		_, err := io.ReadFull(r, body[len(body)-step:])

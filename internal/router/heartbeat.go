@@ -29,7 +29,7 @@ const (
 
 // heartbeat decides when to ping a node and when to give up on a connection. All fields count ticks.
 type heartbeat struct {
-	sinceFrame int // ticks since the last frame arrived
+	sinceFrame int // ticks since the last frame arrived, or a part of a large one
 	sincePing  int // ticks since the last ping was sent
 	awaiting   int // ticks since an unanswered ping, counted from 1; 0 if a frame has arrived since the last ping
 	skipped    int // consecutive ticks that were ignored for being late

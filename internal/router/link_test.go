@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -179,6 +180,34 @@ func TestLinkPingsPeriodically(t *testing.T) {
 		}
 		ours.Close()
 	})
+}
+
+func TestSlowFrameKeepsTheConnectionButATrickleDoesNot(t *testing.T) {
+	frame := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Pong, Text: strings.Repeat("x", wire.PageBytes)})
+	for piece, arrives := range map[int]bool{16 << 10: true, 100: false} {
+		synctest.Test(t, func(t *testing.T) {
+			ours, theirs := net.Pipe()
+			link, ended := testLink(), make(chan error, 1)
+			link.Nudge <- struct{}{}
+			go func() {
+				ended <- serveConn(link, ours, 0, 0)
+				ours.Close()
+			}()
+			go func() { _, _ = io.Copy(io.Discard, theirs) }()
+
+			var err error
+			for part := range slices.Chunk(frame, piece) {
+				time.Sleep(2 * link.tick)
+				if _, err = theirs.Write(part); err != nil {
+					break
+				}
+			}
+			if cause := <-ended; arrives != (err == nil) || !errors.Is(cause, errSilent) {
+				t.Errorf("in pieces of %d bytes: got %v and then %v, want the frame to arrive: %t, and then a ping timeout",
+					piece, err, cause, arrives)
+			}
+		})
+	}
 }
 
 func TestBlockedWriteEndsAtTheSendTimeout(t *testing.T) {

@@ -42,13 +42,19 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 	in := bufio.NewReaderSize(wakeableReader{s.conn, s.in}, s.in.Size())
 	codec := s.codec.WithBuffers()
 	var buffer []byte
+	progress := func() {
+		select {
+		case s.progress <- struct{}{}:
+		default:
+		}
+	}
 
 	var revision uint64 // of the last topology
 	for {
 		// Wait for one frame, and add those that have already begun to arrive.
 		batch := make([]*wire.Message, 0, usualBatch)
 		for len(batch) == 0 || (in.Buffered() >= wire.HeadSize && len(batch) < maxBatch) {
-			body, err := wire.ReadFrame(in, buffer)
+			body, err := wire.ReadFrameUpTo(in, buffer, wire.MaxFrame, progress)
 			if err != nil {
 				failure <- readError(err)
 				return

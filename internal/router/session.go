@@ -34,6 +34,7 @@ type session struct {
 
 	largePass chan struct{} // closed by peer.WatchPath
 	ended     chan struct{} // closed by runLink, together with conn
+	progress  chan struct{} // readLink says that a part of a large frame has arrived
 
 	// Each pong from the node updates the following fields.
 	clockOffset   int64           // a lower bound on wire.Message.Clock minus the gateway's clock, in nanoseconds
@@ -53,6 +54,7 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 	responses := make(chan []*wire.Message, maxQueuedBatches)
 	quit := make(chan struct{})
 	readFailure := make(chan error, 1)
+	s.progress = make(chan struct{}, 1)
 	go readLink(link, s, responses, readFailure, quit)
 	link.version.Store(new(s.codec.Version()))
 	publishOffset(link, &s, true)
@@ -97,13 +99,15 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 			if !open {
 				return <-readFailure
 			}
-			beat.sinceFrame = 0
-			beat.awaiting = 0
+			beat.sinceFrame, beat.awaiting = 0, 0
 			if router.Config.Paced {
 				pace = adjustPace(link, pace, out.pending, batch)
 			}
 			deliverResponses(link, &out, batch, &s)
 			ping = len(s.pings) == 0 && slices.ContainsFunc(batch, isOverdue) // one of the clocks may have leapt
+
+		case <-s.progress:
+			beat.sinceFrame, beat.awaiting = 0, 0
 
 		case response := <-link.State:
 			response <- api.NodeHealth{Up: true, FailingChecks: s.failingChecks}

@@ -9,8 +9,10 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"tandem/internal/capability"
@@ -59,6 +61,33 @@ func TestPauseDoesNotTimeOutConnection(t *testing.T) {
 			(bad != nil || wire.NewCodec().Decode(&wire.Message{}, body) != nil) {
 			t.Errorf("reading the frame after the timeout: %v", bad)
 		}
+	}
+}
+
+func TestSlowFrameKeepsTheConnectionButATrickleDoesNot(t *testing.T) {
+	w, codec := nodetest.Unopened(0), wire.NewCodec()
+	w.Config.PeerTimeout = 80 * time.Millisecond
+	wiring := Wire(w, 1)
+	frame := codec.AppendFrame(nil, &wire.Message{Kind: wire.Error, Text: strings.Repeat("x", wire.PageBytes)})
+
+	for piece, want := range map[int]error{16 << 10: errPeer, 100: os.ErrDeadlineExceeded} {
+		synctest.Test(t, func(t *testing.T) {
+			ours, theirs := net.Pipe()
+			failed := make(chan error, 1)
+			go func() {
+				conn := peer.Conn{Raw: ours, In: bufio.NewReader(ours), Codec: codec}
+				readData(endpoint{node: &w.Node, wiring: wiring, conn: conn}, failed)
+				ours.Close()
+			}()
+
+			for part := range slices.Chunk(frame, piece) {
+				time.Sleep(w.Config.PeerTimeout / 2)
+				_, _ = theirs.Write(part)
+			}
+			if err := <-failed; !errors.Is(err, want) {
+				t.Errorf("an error frame in pieces of %d bytes: got %.80v, want %v", piece, err, want)
+			}
+		})
 	}
 }
 

@@ -134,7 +134,7 @@ func readFrame(r *frameReader) ([]byte, error) {
 	if isFromNode(r.conn) {
 		maxBytes = wire.MaxFrame
 	}
-	body, err := wire.ReadFrameUpTo(r.in, r.buffer, maxBytes)
+	body, err := wire.ReadFrameUpTo(r.in, r.buffer, maxBytes, nil)
 	if err != nil {
 		return nil, err
 	}
