@@ -48,8 +48,8 @@ type attempt[U api.User | jsontext.Value] struct {
 	err  error
 }
 
-// Pages yields the pages after a cursor. It retries temporary failures, with smaller pages if the connection seems too
-// slow. An error ends the sequence. A filter with a limit gets only its first page.
+// Pages yields the pages after a cursor. It retries temporary failures with smaller pages. An error ends the sequence.
+// A filter with a limit gets only its first page.
 //
 // It fetches the next page while the caller works on one, so it holds two. Only that request runs in the background:
 // the caller's goroutine writes the notes, and passes on the gateway's warnings.
@@ -96,9 +96,9 @@ func Pages[U api.User | jsontext.Value](ctx context.Context, gateway httpapi.Cli
 				noted = true
 			}
 
-			if httpapi.MayBeTooSlow(err) {
-				at.limit, at.lead = max(at.limit/4, 1), min(at.lead, 0)
-			}
+			// Even a 503 may mean that the page is too large for the gateway's link to the nodes. Otherwise pages soon
+			// grow back.
+			at.limit, at.lead = max(at.limit/4, 1), min(at.lead, 0)
 			time.Sleep(retryDelay)
 			retries++
 			pending = request[U](gateway, at)

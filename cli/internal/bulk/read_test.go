@@ -112,6 +112,28 @@ func TestPagesStayInOrderAfterOneThatIsCutOff(t *testing.T) {
 	}
 }
 
+func TestPageThatTheGatewayCannotFetchInTimeShrinks(t *testing.T) {
+	t.Parallel()
+	gateway := serveNumbers(t, func(w http.ResponseWriter, r *http.Request, _ int) bool {
+		limit, _ := strconv.Atoi(r.FormValue("limit"))
+		if limit > 100 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		return limit <= 100
+	})
+
+	pages := 0
+	for _, err := range Pages[api.User](t.Context(), gateway, nil, "", io.Discard) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages++
+	}
+	if pages != 3 {
+		t.Errorf("got %d pages, want 3", pages)
+	}
+}
+
 func TestOnlyAFastLinkDoesWithoutGzip(t *testing.T) {
 	t.Parallel()
 	encodings := make(chan string, 1)
