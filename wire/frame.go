@@ -21,7 +21,7 @@ const (
 	PageBytes = MaxFrame / 2
 )
 
-// ReadFrame reads a body in steps, whose sizes grow between these.
+// Bounds of the steps in which ReadFrame reads a body.
 const (
 	minReadStep = 4 << 10
 	maxReadStep = 16 << 10
@@ -43,9 +43,9 @@ func ReadFrame(r *bufio.Reader, scratch []byte) ([]byte, error) {
 
 // ReadFrameUpTo is ReadFrame with a custom size limit, for peers that have no reason to send large frames.
 //
-// progress, unless it is nil, is called between the steps of a body. A caller that times out a silent peer starts its
-// wait anew there, or a large frame would never cross a slow link (rule R19). Fewer bytes than a step do not count:
-// after a garbled length, the peer's pongs would keep the connection waiting for a frame that does not exist.
+// It reads the body in steps, and calls progress between them unless it is nil. Callers use that to reset their idle
+// timeout, so that a large frame can cross a slow link (rule R19). Only whole steps count as progress. Otherwise, after
+// a corrupt length, the peer's pongs would keep the connection waiting for a frame that does not exist.
 func ReadFrameUpTo(r *bufio.Reader, scratch []byte, maxSize int, progress func()) ([]byte, error) {
 	header, err := r.Peek(HeadSize)
 	if err == io.EOF && len(header) > 0 {

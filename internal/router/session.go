@@ -34,7 +34,7 @@ type session struct {
 
 	largePass chan struct{} // closed by peer.WatchPath
 	ended     chan struct{} // closed by runLink, together with conn
-	progress  chan struct{} // readLink says that a part of a large frame has arrived
+	progress  chan struct{} // readLink signals that a part of a large frame has arrived
 
 	// Each pong from the node updates the following fields.
 	clockOffset   int64           // a lower bound on wire.Message.Clock minus the gateway's clock, in nanoseconds

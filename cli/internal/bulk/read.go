@@ -96,8 +96,8 @@ func Pages[U api.User | jsontext.Value](ctx context.Context, gateway httpapi.Cli
 				noted = true
 			}
 
-			// Even a 503 may mean that the page is too large for the gateway's link to the nodes. Otherwise pages soon
-			// grow back.
+			// Even a 503 may mean that the page is too large for the gateway's link to the nodes. If it had another cause,
+			// the pages soon grow back.
 			at.limit, at.lead = max(at.limit/4, 1), min(at.lead, 0)
 			time.Sleep(retryDelay)
 			retries++
