@@ -6,8 +6,8 @@ MAKEFLAGS += --no-print-directory
 
 # A copy of go.mod that requires the Go binding matching the installed RocksDB. "make deps" writes it.
 MODFILE := $(CURDIR)/bin/build.mod
-# Extra flags for every go command, such as -trimpath.
-BUILDFLAGS :=
+# Flags for every go command. With -trimpath, all copies of the checkout share their compiled packages.
+BUILDFLAGS := -trimpath
 
 # With CHECK_SKIPS=1, which CI sets, every "go test" fails on a skip that .ci/allowed-skips does not list.
 TEST_RUNNER := $(if $(CHECK_SKIPS),'$(CURDIR)/.ci/check-skips')
@@ -25,7 +25,7 @@ COMMIT := $(shell git describe --always --dirty --exclude '*' 2>/dev/null)
 SYFT := github.com/anchore/syft/cmd/syft@v1.58.0
 ACTIONLINT_VERSION := v1.7.12
 ACTIONLINT := bin/actionlint-$(ACTIONLINT_VERSION)/actionlint
-CHROMEDP := github.com/chromedp/chromedp@v0.25.0
+CHROMEDP := github.com/chromedp/chromedp@v0.25.3
 PACKAGES := g++ librocksdb-dev
 # ESLint is named by its path, because the versions from npm have other flags.
 LINTERS := shellcheck /usr/share/nodejs/eslint/bin/eslint.js:eslint flake8 mypy tsc:node-typescript

@@ -2,6 +2,8 @@ module tandem/bench/peers
 
 go 1.27.0
 
+toolchain go1.27.5
+
 // Links to packages of the main module, which tests them.
 ignore (
 	./httpresponse

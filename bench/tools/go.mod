@@ -4,6 +4,8 @@ module tandem/bench/tools
 
 go 1.27.0
 
+toolchain go1.27.5
+
 require (
 	github.com/compose-spec/compose-go/v2 v2.18.0
 	gopkg.in/evanphx/json-patch.v4 v4.13.0
