@@ -31,9 +31,9 @@ PACKAGES := g++ librocksdb-dev
 LINTERS := shellcheck /usr/share/nodejs/eslint/bin/eslint.js:eslint flake8 mypy tsc:node-typescript
 # What tests run, as PROGRAM or PROGRAM:PACKAGE.
 TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat restic zstd curl nc.openbsd:netcat-openbsd jq python3 node:nodejs systemd-analyze:systemd pg_createcluster:postgresql $(LINTERS)
-SOURCES := aggregator bench cli client gateway internal node shard wire
+SOURCES := bench cli client gateway internal node router shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
-RACE := ./wire/... ./node/... ./gateway/... ./aggregator/... ./client/... ./cli/... ./internal/...
+RACE := ./wire/... ./node/... ./gateway/... ./router/... ./client/... ./cli/... ./internal/...
 RACEFLAGS := -race -gcflags=all=-dwarf=false
 # Unit tests that repeat one check many times, or run external programs. They reach no concurrent code that other tests
 # do not, so the race detector, under which they take ten times as long, skips them.

@@ -13,7 +13,7 @@ import (
 	"tandem/bench/report"
 	"tandem/bench/rig"
 	"tandem/bench/target"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 const maxRounds = 1000

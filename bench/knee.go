@@ -15,7 +15,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // kneeSearch is the result of a search for the knee: the highest rate at which a target meets the latency budget.

@@ -16,7 +16,7 @@ import (
 	"tandem/bench/overload"
 	"tandem/bench/soak"
 	"tandem/bench/target"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/internal/proc"
 )
 

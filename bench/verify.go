@@ -8,7 +8,7 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/rig"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // localNodes lists the default addresses of a local cluster.

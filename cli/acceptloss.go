@@ -12,8 +12,8 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // acceptLossFlags are the flags of "tandem accept-loss".

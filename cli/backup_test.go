@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"tandem/cli/backup/manifest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func TestIncrementalBackupRestoresEveryMoment(t *testing.T) {

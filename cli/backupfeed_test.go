@@ -19,8 +19,8 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 const mockShards = 4

@@ -15,8 +15,8 @@ import (
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
 	"tandem/gateway/rest"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // addUser creates a user, and returns a millisecond in which no write happened, after this one.

@@ -11,9 +11,9 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/scratch"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // backupSummary is the result of "tandem backup DIR".

@@ -15,7 +15,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"tandem/cli/backup/manifest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // TestSavedBackupsRestore checks that the backups in bench/testdata, at least one of each format, can still be

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest/ports"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func runChanges(url string, args ...string) (code int, out, log string) {

@@ -12,10 +12,10 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/dev"
 	"tandem/cli/internal/command"
-	"tandem/cli/shared"
 	"tandem/client/httpapi"
-	"tandem/internal/cli/dev"
+	gatewaycommand "tandem/gateway/command"
 	"tandem/internal/proc"
 )
 
@@ -61,27 +61,27 @@ func failureCode(err error) int {
 
 // commands is the grammar of the subcommands.
 type commands struct {
-	Dev            devFlags            `cmd:"" help:"Run a cluster on this machine."`
-	User           userCommands        `cmd:"" help:"Read and change users."`
-	Status         statusFlags         `cmd:"" help:"Show the state of the cluster."`
-	Import         importFlags         `cmd:"" help:"Create users from a file."`
-	Export         exportFlags         `cmd:"" help:"Write all users, or those that match filters, to a file."`
-	Backup         backupCommands      `cmd:"" help:"Back up all users to a directory, or verify a backup."`
-	Offsite        offsiteFlags        `cmd:"" help:"Copy a backup to a restic repository, and expire old copies."`
-	Restore        restoreFlags        `cmd:"" help:"Create the users of a backup, as they were at any time that it covers."`
-	Changes        changesFlags        `cmd:"" help:"Print the change feed: all users, then every write."`
-	Sink           sinkFlags           `cmd:"" help:"Publish the change feed to Kafka."`
-	Purge          purgeFlags          `cmd:"" help:"Erase deleted data from the files of all nodes."`
-	Nodes          nodesCommands       `cmd:"" help:"List, add, drain and replace nodes."`
-	AcceptLoss     acceptLossFlags     `cmd:"" help:"Let shards that have lost writes continue from their best copies."`
-	Index          indexCommands       `cmd:"" help:"List, create and drop indexes and unique constraints."`
-	Private        privateCommands     `cmd:"" help:"List, add and remove private attributes, which responses leave out."`
-	AllowOneDisk   allowOneDiskFlags   `cmd:"" help:"Let the shards that wait for a second disk continue on one."`
-	AllowAnonymous allowAnonymousFlags `cmd:"" help:"Let gateways without tokens serve a cluster that has required them."`
-	Aggregator     shared.Aggregator   `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`
-	Version        versionFlags        `cmd:"" help:"Print the version."`
-	Completion     completionFlags     `cmd:"" help:"Print a script that completes commands in a shell."`
-	Guard          dev.GuardCommand    `cmd:"" hidden:"" help:"Stop a cluster when the process that runs it has exited."`
+	Dev            devFlags                  `cmd:"" help:"Run a cluster on this machine."`
+	User           userCommands              `cmd:"" help:"Read and change users."`
+	Status         statusFlags               `cmd:"" help:"Show the state of the cluster."`
+	Import         importFlags               `cmd:"" help:"Create users from a file."`
+	Export         exportFlags               `cmd:"" help:"Write all users, or those that match filters, to a file."`
+	Backup         backupCommands            `cmd:"" help:"Back up all users to a directory, or verify a backup."`
+	Offsite        offsiteFlags              `cmd:"" help:"Copy a backup to a restic repository, and expire old copies."`
+	Restore        restoreFlags              `cmd:"" help:"Create the users of a backup, as they were at any time that it covers."`
+	Changes        changesFlags              `cmd:"" help:"Print the change feed: all users, then every write."`
+	Sink           sinkFlags                 `cmd:"" help:"Publish the change feed to Kafka."`
+	Purge          purgeFlags                `cmd:"" help:"Erase deleted data from the files of all nodes."`
+	Nodes          nodesCommands             `cmd:"" help:"List, add, drain and replace nodes."`
+	AcceptLoss     acceptLossFlags           `cmd:"" help:"Let shards that have lost writes continue from their best copies."`
+	Index          indexCommands             `cmd:"" help:"List, create and drop indexes and unique constraints."`
+	Private        privateCommands           `cmd:"" help:"List, add and remove private attributes, which responses leave out."`
+	AllowOneDisk   allowOneDiskFlags         `cmd:"" help:"Let the shards that wait for a second disk continue on one."`
+	AllowAnonymous allowAnonymousFlags       `cmd:"" help:"Let gateways without tokens serve a cluster that has required them."`
+	Aggregator     gatewaycommand.Aggregator `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`
+	Version        versionFlags              `cmd:"" help:"Print the version."`
+	Completion     completionFlags           `cmd:"" help:"Print a script that completes commands in a shell."`
+	Guard          dev.GuardCommand          `cmd:"" hidden:"" help:"Stop a cluster when the process that runs it has exited."`
 
 	VersionFlag proc.VersionFlag `name:"version" help:"Print the version and exit." env:"-" hidden:""`
 }
@@ -99,8 +99,8 @@ func Run(args []string, in io.Reader, out, log io.Writer) int {
 
 	parsed, err := parser.Parse(inGrammarOrder(args))
 	parser.FatalIfErrorf(err)
-	shared.PreferTokenFile(parsed)
-	shared.ReadPipes(parsed)
+	gatewaycommand.PreferTokenFile(parsed)
+	gatewaycommand.ReadPipes(parsed)
 
 	std := command.NewStreams(in, out, log)
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // withConstraint returns a cluster whose only constraint is on the attribute login.

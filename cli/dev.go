@@ -11,8 +11,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"tandem/cli/dev"
 	"tandem/cli/internal/command"
-	"tandem/internal/cli/dev"
 )
 
 // devFlags are the flags of "tandem dev". They are not read from the usual TANDEM_* environment variables, because

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"tandem/gateway/rest"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // serveErasures responds with pages of one erasure. The caller holds the mutex.

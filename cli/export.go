@@ -20,9 +20,9 @@ import (
 	"tandem/cli/progress"
 	"tandem/cli/userfile"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/internal/shell"
+	"tandem/wire/api"
 )
 
 // exportFlags are the flags of "tandem export".

@@ -12,7 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // soughtEmail is an email to search for. It cannot be set to "", so an unset shell variable does not select all users.

@@ -16,8 +16,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli/internal/command"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 func TestFilterFlags(t *testing.T) {
@@ -59,7 +59,7 @@ func TestEachParameterThatSelectsUsersHasAFlag(t *testing.T) {
 		hasFlag[name] = true
 		if api.ParameterOf(name).Kind == 0 {
 			t.Errorf("searchFlags.%s has the tag parameter:%q; correct it, or add a row to Parameters in "+
-				"internal/api/parameters.go", field.Name, name)
+				"wire/api/parameters.go", field.Name, name)
 		}
 
 		var flags searchFlags

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"tandem/cli/internal/command"
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // storedUser returns a user with its meta.

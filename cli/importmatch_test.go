@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"tandem/gateway/rest"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 func TestMatchByEmail(t *testing.T) {

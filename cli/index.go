@@ -15,12 +15,12 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/internal/shell"
 	"tandem/shard"
 	indexes "tandem/shard/index"
 	"tandem/shard/space"
+	"tandem/wire/api"
 )
 
 // indexCommands is the grammar of "tandem index".

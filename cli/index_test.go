@@ -13,7 +13,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // emailIndex returns a cluster of 24 shards whose email index is in the given state.

@@ -11,8 +11,8 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/proc"
+	"tandem/wire/api"
 )
 
 // nodesCommands is the grammar of "tandem nodes".

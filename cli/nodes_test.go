@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"tandem/cli/internal/command"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // hangUp is a scripted response that makes the server close the connection, like a gateway that stops.

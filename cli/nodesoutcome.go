@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"tandem/internal/api"
 	"tandem/internal/proc"
+	"tandem/wire/api"
 )
 
 // A cluster does not remember how an operation ended, so a watcher infers it from three states: the first and the last

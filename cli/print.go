@@ -18,8 +18,8 @@ import (
 	"tandem/cli/progress"
 	"tandem/cli/userfile"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/ndjson"
+	"tandem/wire/api"
 )
 
 // maxAlignedWidth limits a column's width, in terminal cells. A wider value shifts the rest of its own row instead, so

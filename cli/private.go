@@ -15,8 +15,8 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // privateCommands is the grammar of "tandem private".

@@ -14,8 +14,8 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard/space"
+	"tandem/wire/api"
 )
 
 // purgeFlags are the flags of "tandem purge".

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/cli/backup/manifest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func TestAmbiguousTimeIsRefused(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/gateway/rest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // isWrite reports whether a request is a batch, other than the probe for the operation replace.

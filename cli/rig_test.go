@@ -16,7 +16,7 @@ import (
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
 	"tandem/gateway/rest"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/wire/certs"
 )
 

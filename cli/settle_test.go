@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"tandem/gateway/rest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // A proxy holds back a command's first batch, and delivers it once the command has ended.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // retentionWarning is a log that is closed by that warning.

@@ -13,9 +13,9 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // statusFlags are the flags of "tandem status".

@@ -5,7 +5,7 @@ import (
 	"io"
 	"slices"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // problem is a finding, with the later ones that have the same cause.

@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // pipedChanges is "tandem changes --follow" in a process of its own, with a pipe as its output.

@@ -18,10 +18,10 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/internal/shell"
 	"tandem/shard/attributes"
+	"tandem/wire/api"
 )
 
 // userCommands is the grammar of "tandem user". The flags that choose or describe users ignore the environment.

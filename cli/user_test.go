@@ -15,7 +15,7 @@ import (
 	"tandem/client/httpapi"
 	"tandem/gateway/gatewaytest/ports"
 	"tandem/gateway/rest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // runUser runs "tandem user" against a gateway, and returns its exit code, output and errors.

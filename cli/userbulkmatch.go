@@ -15,10 +15,10 @@ import (
 	"tandem/cli/internal/filtercheck"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/shard/edit"
+	"tandem/wire/api"
 )
 
 const sampleUsers = 10

@@ -8,8 +8,8 @@ import (
 
 	"tandem/cli/internal/filtercheck"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard/attributes"
+	"tandem/wire/api"
 )
 
 // sampleColumns returns the usual columns, and those that a filter or a change names.

@@ -17,7 +17,7 @@ import (
 	"tandem/cli/internal/bulk"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // The matches are in the order of their shards, so as in a restore, the batches are small and several are in flight.

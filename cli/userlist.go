@@ -16,7 +16,7 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/cli/userfile"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // listFlags are the flags of "tandem user list".

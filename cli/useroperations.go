@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/edit"
+	"tandem/wire/api"
 )
 
 // operand is a flag's PATH=VALUE, with the value as JSON.

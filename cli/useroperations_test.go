@@ -11,7 +11,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/gateway/rest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // expectAttributes checks the attributes of a user.

@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 )
 

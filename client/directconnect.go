@@ -14,7 +14,7 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/wire/certs"
 )

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // queryPause is the pause before a query is repeated.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/wire/textapi"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // The classes of error, for errors.Is. A call whose context has ended returns that context's error as its class.

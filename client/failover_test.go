@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // inProcess is a transport without a network, for tests in virtual time.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // Feed selects the changes that [Client.Changes] delivers. The zero value is a copy of all users.

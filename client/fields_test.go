@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"testing"
 
-	"tandem/internal/api"
 	"tandem/internal/fieldtest"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 func TestReadsKeepEveryFieldOfAUser(t *testing.T) {

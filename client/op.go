@@ -9,10 +9,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/shard/edit"
+	"tandem/wire/api"
 )
 
 // Patch is what an update changes. Nil fields stay as they are.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"tandem/internal/router"
+	"tandem/router"
 )
 
 // Large requests share budgets, because many at once would delay a node's lease renewals, and take much memory. The

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 func TestOneCallerReusesOneWave(t *testing.T) {

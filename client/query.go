@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // Query selects the users that match all of its fields. The zero value selects all users.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func TestQueryHasAFieldForEachParameter(t *testing.T) {
@@ -43,7 +43,7 @@ func TestQueryHasAFieldForEachParameter(t *testing.T) {
 			p := api.ParameterOf(name)
 			sent[p.Name] = true
 			if p.Kind == 0 {
-				t.Errorf("Query.%s sets %s; add that to Parameters in internal/api/parameters.go", field.Name, name)
+				t.Errorf("Query.%s sets %s; add that to Parameters in wire/api/parameters.go", field.Name, name)
 			}
 			if p.Kind == api.TimeBound && !strings.EqualFold(field.Name, strings.ReplaceAll(name, "_", "")) {
 				t.Errorf("Query.%s sets %s, want the parameter of its own name", field.Name, name)

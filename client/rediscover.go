@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
+	"tandem/wire/api"
 )
 
 const rediscoverEvery = time.Second

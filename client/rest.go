@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // The timeouts that apply unless Options.AttemptTimeout is set.

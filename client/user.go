@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // User is a user's record. Name, Email and Attributes together may have 16 KiB.

@@ -12,9 +12,9 @@ import (
 	"tandem/gateway/auth"
 	"tandem/gateway/forward"
 	"tandem/gateway/rest"
-	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 )
 

@@ -5,13 +5,13 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"tandem/cli/shared"
+	"tandem/gateway/command"
 	"tandem/internal/proc"
 )
 
 // commands has its own grammar, so that the aggregator neither accepts nor reads the server's settings.
 type commands struct {
-	Aggregator shared.Aggregator `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`
+	Aggregator command.Aggregator `cmd:"" help:"Keep a partition of the users in memory, and serve it to gateways."`
 }
 
 // runCommand runs the command that args begin with.
@@ -24,8 +24,8 @@ func runCommand(args []string) {
 
 	parsed, err := parser.Parse(args)
 	parser.FatalIfErrorf(err)
-	shared.PreferTokenFile(parsed)
-	shared.ReadPipes(parsed)
+	command.PreferTokenFile(parsed)
+	command.ReadPipes(parsed)
 	parser.FatalIfErrorf(parsed.Run())
 }
 

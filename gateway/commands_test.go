@@ -18,8 +18,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli"
-	"tandem/cli/shared"
 	"tandem/gateway/auth"
+	"tandem/gateway/command"
 	"tandem/gateway/front"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/wire/certs"
@@ -72,7 +72,7 @@ func startSecured(t *testing.T) (listen, dir string) {
 	t.Cleanup(func() { front.Shutdown(server) })
 
 	listen = listener.Addr().String()
-	if !fake.Eventually(func() bool { health, err := shared.Probe(listen, true); return err == nil && health.Ready }) {
+	if !fake.Eventually(func() bool { health, err := command.Probe(listen, true); return err == nil && health.Ready }) {
 		t.Fatal("the health check does not pass over HTTPS")
 	}
 	return listen, dir

@@ -11,8 +11,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"tandem/cli"
-	"tandem/internal/api"
 	"tandem/internal/proc"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 )
 

@@ -7,7 +7,7 @@ import (
 	"tandem/gateway/auth"
 	"tandem/gateway/rest"
 	"tandem/internal/proc"
-	"tandem/internal/router"
+	"tandem/router"
 )
 
 // This file derives the configuration of each package from the settings.

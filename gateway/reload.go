@@ -11,8 +11,8 @@ import (
 	"tandem/gateway/admission"
 	"tandem/gateway/auth"
 	"tandem/gateway/rest"
-	"tandem/internal/api"
 	"tandem/internal/proc"
+	"tandem/wire/api"
 )
 
 // reloadable lists the flags that take effect on SIGHUP. All others need a restart.

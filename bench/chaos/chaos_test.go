@@ -11,7 +11,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/report"
 	"tandem/bench/rig"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 func TestSoleCopyTrialsRunInSeparateRounds(t *testing.T) {

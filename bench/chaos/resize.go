@@ -15,7 +15,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/report"
 	"tandem/bench/rig"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/shard"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/bench/load"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/shard"
 	"tandem/shard/unique"
 	"tandem/wire/textapi"

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/internal/proc"
 )
 

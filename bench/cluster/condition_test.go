@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 func TestThrottleTakesTurnsAndEndsReleased(t *testing.T) {

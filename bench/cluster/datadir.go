@@ -8,7 +8,7 @@ import (
 	"strings"
 	"syscall"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/node/wal/format"
 )
 

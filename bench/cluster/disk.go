@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/internal/host"
 	"tandem/wire/textapi"
 )

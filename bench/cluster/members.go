@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/internal/proc"
 	"tandem/wire/textapi"
 )

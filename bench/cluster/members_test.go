@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // A joined node can become the Raft leader, whose settings decide when the cluster heals.

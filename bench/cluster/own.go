@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // OwnSettings configures a disposable cluster.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 func TestResetDirDeletesOnlyWhatBenchCreated(t *testing.T) {

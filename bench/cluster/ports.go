@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // The port range of disposable clusters. The range lies below the ephemeral ports. Otherwise an outgoing connection

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/internal/host"
 )
 

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // shimSource is the source of the shim, a preloaded library that injects faults into a node's calls to the C library.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // ErrFault marks errors about a fault that cannot be parsed or injected.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/wire/textapi"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // DiskUsage adds up the blocks that the file system has allocated to the files in directories.

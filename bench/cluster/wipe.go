@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/internal/host"
 	"tandem/wire/textapi"
 )

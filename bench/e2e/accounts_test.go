@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // addAccounts creates user-000 and so on. User i has i logins, is newer than those before it, and has the free plan if

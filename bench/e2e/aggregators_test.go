@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/api"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 var timedAggregators = flag.Bool("aggregators.timed", false,

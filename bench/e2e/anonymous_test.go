@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 func TestAGatewayThatHasLostItsTokensServesNobody(t *testing.T) {

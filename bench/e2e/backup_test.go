@@ -19,7 +19,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/cli/backup/manifest"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // tandemCommand returns a command of the tool tandem that uses the cluster.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // usersWithCreation returns each user's JSON and creation time, by id.

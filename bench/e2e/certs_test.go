@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // restClient reads and writes users through a gateway until it is stopped, then sends its failures on wrong.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/cli/dev"
 	"tandem/client"
-	"tandem/internal/cli/dev"
 )
 
 // keepCounting has several callers increment a user each, until the returned function is called. An increment is
@@ -172,7 +172,7 @@ func libraryGoroutines() []string {
 	stacks := make([]byte, 8<<20)
 	all := strings.Split(string(stacks[:runtime.Stack(stacks, true)]), "\n\n")
 	return slices.DeleteFunc(all, func(stack string) bool {
-		return !slices.ContainsFunc([]string{"tandem/client", "tandem/internal/router", "tandem/wire",
+		return !slices.ContainsFunc([]string{"tandem/client", "tandem/router", "tandem/wire",
 			"tandem/internal", "net/http."},
 			func(path string) bool { return strings.Contains(stack, "\n"+path) })
 	})

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/cli/dev"
 	"tandem/client"
-	"tandem/internal/cli/dev"
 )
 
 // TestClientGuide sets up a module outside the checkout as docs/client.md says, and runs the page's program without cgo.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/client"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // sourceCounter is a transport that counts the responses from each source. Only one goroutine may use it.

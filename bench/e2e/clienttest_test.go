@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"testing"
 
+	"tandem/cli/dev"
 	"tandem/client"
 	"tandem/client/clienttest"
-	"tandem/internal/cli/dev"
 )
 
 func TestClustersForApplications(t *testing.T) {

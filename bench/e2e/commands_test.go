@@ -18,7 +18,7 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/cluster"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // runBench runs the bench binary and returns its exit code and output.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/cli/dev"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/cli/dev"
 	"tandem/shard"
 )
 

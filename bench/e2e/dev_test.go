@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // devCommand returns the command line of "tandem dev" for a plan.

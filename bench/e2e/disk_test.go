@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // smallDisk is the size of the file system that the node fills.

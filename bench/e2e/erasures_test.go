@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // erasedHashes returns the hashes in the erasures of all shards, sorted and each once. A request that is repeated, also

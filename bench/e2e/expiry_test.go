@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/cli/dev"
 	"tandem/client"
-	"tandem/internal/cli/dev"
 )
 
 func TestEveryCertificateWarnsUntilItIsRenewed(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/fault"
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/shard/readiness"
 )
 

@@ -11,7 +11,7 @@ import (
 	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // A feed that starts with a copy of all users under load delivers every write once and in order, on one connection,

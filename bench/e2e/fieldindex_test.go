@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 var nextLink = regexp.MustCompile(`<([^>]*)>; rel="next"`)

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // curlList fetches a page with curl. It returns the users, the total, and the query of the next page.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"tandem/bench/cluster"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // TestThreeNodesHealUnderTLS lets a node die twice. It returns the first time, and is replaced the second time.

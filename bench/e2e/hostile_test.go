@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"tandem/bench/workload"
+	"tandem/cli/dev"
 	"tandem/internal/capability"
-	"tandem/internal/cli/dev"
 	"tandem/shard"
 	"tandem/wire"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // relaunchWith relaunches process i of the plan with additional flags.

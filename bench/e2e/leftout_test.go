@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // neverAdvises checks that the status has none of the phrases.

@@ -23,8 +23,8 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
+	"tandem/cli/dev"
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/cli/dev"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/wire"

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/cli/dev"
 	"tandem/client"
-	"tandem/internal/cli/dev"
 )
 
 // network is a cluster in which every connection passes a proxy that can hold bytes back and deliver them late:

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // startAsUnit runs a program as systemd does with Type=notify. It returns the first notification, or else the exit

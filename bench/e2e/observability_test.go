@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // deployDir is the directory with the files for systemd, Kubernetes, proxies, Prometheus and Grafana.

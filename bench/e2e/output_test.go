@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // pipeSize is the capacity of the pipes that these tests leave unread: the smallest possible.

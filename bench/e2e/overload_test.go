@@ -11,7 +11,7 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/httpload"
 	"tandem/bench/overload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // TestOverloadOnItsOwnCluster checks the reports, not the verdict, which depends on the machine.

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"tandem/cli/backup/manifest"
+	"tandem/cli/dev"
 	"tandem/client"
-	"tandem/internal/api"
-	"tandem/internal/cli/dev"
 	"tandem/internal/kafka"
+	"tandem/wire/api"
 )
 
 // shows returns a function that reads the marked user at an address.

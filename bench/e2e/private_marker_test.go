@@ -23,9 +23,9 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"tandem/cli/backup/manifest"
+	"tandem/cli/dev"
 	"tandem/gateway/auth"
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/cli/dev"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // largeRequest is a request near a limit. A status of 0 stands for whatever the gateway itself responds.

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // Proxy configurations that use the proxy's defaults, except that they compress JSON. They use the same placeholder

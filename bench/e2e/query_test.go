@@ -18,7 +18,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/client"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // sqliteOracle reads users and statements, and prints the ids that each statement selects.

@@ -13,7 +13,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // epochsOf returns the sum of all shards' epochs as a node knows them, and the number of shards in sync.

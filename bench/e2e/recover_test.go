@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/node/store"
 	"tandem/shard"
 )

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"tandem/bench/cluster"
+	"tandem/cli/dev"
 	"tandem/client"
-	"tandem/internal/cli/dev"
 )
 
 // launchCopy starts the processes of a plan on copies of a cluster's directories.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // TestStatefulSetGrowsAgain runs nodes as a StatefulSet does: all have the same --nodes and --join, and a drained node

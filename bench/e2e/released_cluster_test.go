@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/wire"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // The release's binaries write the files of these tests each time, because they contain keys and depend on the date.

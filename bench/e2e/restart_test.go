@@ -14,7 +14,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // manyUsers is the number of users that the pagination tests list.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // Without db-1's directory, the last changes to the nested attributes of the shards that it led are only in db-0's

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"tandem/bench/cluster"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // startSaved starts a saved cluster that has indexes, events and witnesses' suffixes, and may have been resized. It

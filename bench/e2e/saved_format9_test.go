@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"tandem/bench/check"
-	"tandem/internal/api"
 	"tandem/node/store"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // indexedRelease is a release whose saved cluster has indexes on fields.

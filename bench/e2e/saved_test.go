@@ -26,8 +26,8 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
+	"tandem/cli/dev"
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/cli/dev"
 	"tandem/node/store"
 	"tandem/shard"
 )

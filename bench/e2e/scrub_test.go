@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/node/store"
 	"tandem/shard"
 )

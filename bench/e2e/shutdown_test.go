@@ -19,7 +19,7 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/report"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // started is a running bench process.

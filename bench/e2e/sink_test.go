@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"tandem/internal/api"
 	"tandem/internal/kafka"
+	"tandem/wire/api"
 )
 
 // The topic has a copy of the users and then every write, also those made while the sink was dead.

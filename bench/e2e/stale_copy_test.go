@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"tandem/bench/cluster"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // copyDataDir copies the data directory of process i, and returns the path of the copy.

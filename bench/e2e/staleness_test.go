@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 var stalenessWrites = flag.Int("staleness.writes", 0, "how many writes TestStaleness measures at each pace")

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // TestInstalledTandem runs a cluster from binaries with their installed names, through a link in another directory.

@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func TestToolsTreatEachElementAsAValue(t *testing.T) {

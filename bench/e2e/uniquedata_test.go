@@ -18,7 +18,7 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // startWithIndexes starts a new cluster with a value of --indexes.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tandem/bench/check"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // standIns returns a directory with a node and a gateway that are the same shell script.

@@ -7,7 +7,7 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/load"
 	"tandem/bench/target"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"

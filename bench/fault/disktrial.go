@@ -15,7 +15,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/load"
 	"tandem/bench/rig"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // ErrDisk is wrapped by the error of a disk trial in which the node misbehaved.

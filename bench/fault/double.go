@@ -13,7 +13,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/rig"
 	"tandem/bench/target"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // The kinds of double fault, in which a second node fails while a shard's backup is unavailable. They need a cluster

@@ -13,7 +13,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/shard"
 	"tandem/wire/textapi"
 )

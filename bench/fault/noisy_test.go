@@ -9,7 +9,7 @@ import (
 
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 func TestUnreadableUsersAreCounted(t *testing.T) {

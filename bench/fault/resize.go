@@ -13,7 +13,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/rig"
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/wire/textapi"
 )
 

@@ -13,7 +13,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/load"
 	"tandem/bench/rig"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/wire/textapi"
 )
 

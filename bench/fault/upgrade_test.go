@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // For any cluster size, the plan kills a process in every mix of versions, changes a binary only in an upgrade or a

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"tandem/bench/inspect/frametext"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/internal/shell"
 	"tandem/wire"
 )

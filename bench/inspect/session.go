@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/bench/inspect/frametext"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/internal/host"
 	"tandem/internal/proc"
 	"tandem/shard"

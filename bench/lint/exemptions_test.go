@@ -12,7 +12,7 @@ import (
 )
 
 // subcommands are the tools that the main packages of the servers also offer.
-var subcommands = []string{"cli/shared", "node/offline", "node/certtool"}
+var subcommands = []string{"gateway/command", "node/offline", "node/certtool"}
 
 // requestPaths are the entry points that a request for users passes.
 var requestPaths = []string{"gateway/front.serveClient", "gateway/rest.writeUser", "gateway/rest.writeBatch",
@@ -35,7 +35,7 @@ func exemptions() []string {
 // checkExemptions reports exempt packages in the gateway or the node, other than their subcommands, and packages that
 // are marked as tools although the aggregator or the client uses them.
 func checkExemptions(packages []sourcePackage) (found []finding) {
-	forbidden := map[string]func(string) bool{"gateway": isExempt, "node": isExempt, "aggregator": isTool,
+	forbidden := map[string]func(string) bool{"gateway": isExempt, "node": isExempt, "gateway/aggregator": isTool,
 		"client": isTool}
 	for _, p := range packages {
 		if forbidden[p.name] == nil {
@@ -124,13 +124,13 @@ func TestRequestPathsGetNoExemption(t *testing.T) {
 		want         int
 	}{
 		{"gateway", "gateway/rest", 0},
-		{"gateway", "cli/shared", 0},
+		{"gateway", "gateway/command", 0},
 		{"gateway", "cli", 1},
 		{"gateway", "client/httpapi", 1},
 		{"node", "node/migrate", 1},
 		{"node", "wire/peer", 1},
-		{"aggregator", "internal/kafka", 0},
-		{"aggregator", "cli/progress", 1},
+		{"gateway/aggregator", "internal/kafka", 0},
+		{"gateway/aggregator", "cli/progress", 1},
 	} {
 		l := newLoader(nil)
 		packages := []sourcePackage{

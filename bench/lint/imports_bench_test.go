@@ -1,16 +1,16 @@
 package lint
 
 // benchBase is what every package of the load generator may import.
-var benchBase = []string{"wire", "internal/host", "internal/proc", "shard", "internal/cli/dev", "bench/cluster", "bench/httpload"}
+var benchBase = []string{"wire", "internal/host", "internal/proc", "shard", "cli/dev", "bench/cluster", "bench/httpload"}
 
 // benchLoad adds the packages that generate and send load.
 var benchLoad = with(benchBase, "bench/rig", "bench/workload", "bench/target", "bench/load")
 
 var benchRows = map[string]row{
-	"bench/cluster": {imports: []string{"shard", "wire", "internal/host", "internal/proc", "wire/textapi", "internal/cli/dev",
+	"bench/cluster": {imports: []string{"shard", "wire", "internal/host", "internal/proc", "wire/textapi", "cli/dev",
 		"node/wal/format"}},
 	"bench/httpload": {imports: []string{"bench/internal/httpresponse"}},
-	"bench/inspect": {imports: with(programBase, "shard", "internal/cli/dev", "bench/cluster", "bench/inspect/frametext",
+	"bench/inspect": {imports: with(programBase, "shard", "cli/dev", "bench/cluster", "bench/inspect/frametext",
 		"internal/shell")},
 	"bench/lint": {},
 
@@ -32,16 +32,16 @@ var benchRows = map[string]row{
 	"bench/e2e":      {},
 	"bench/rig":      {imports: with(benchBase, "internal/scratch")},
 	"bench/workload": {imports: []string{"shard/attributes", "bench/callers/loop"}},
-	"bench/target": {imports: with(benchBase, "internal/textfile", "internal/api", "client", "bench/rig",
+	"bench/target": {imports: with(benchBase, "internal/textfile", "wire/api", "client", "bench/rig",
 		"bench/workload", "client/httpapi")},
-	"bench/load":   {imports: with(benchBase, "internal/api", "bench/rig", "bench/workload", "bench/target")},
+	"bench/load":   {imports: with(benchBase, "wire/api", "bench/rig", "bench/workload", "bench/target")},
 	"bench/check":  {imports: with(benchLoad, "shard/unique", "wire/textapi")},
 	"bench/fault":  {imports: with(benchLoad, "wire/textapi")},
 	"bench/report": {imports: with(benchLoad, "bench/check")},
 
 	"bench/overload": {imports: with(benchLoad, "bench/callers/...", "bench/check", "bench/report")},
-	"bench/chaos": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "internal/api",
+	"bench/chaos": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "wire/api",
 		"wire/textapi")},
-	"bench/soak": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "wire/textapi", "internal/api",
+	"bench/soak": {imports: with(benchLoad, "bench/check", "bench/report", "bench/fault", "wire/textapi", "wire/api",
 		"client/httpapi", "shard/space")},
 }

@@ -1,7 +1,7 @@
 package lint
 
 // programBase is the protocol, and what a process needs from its machine.
-var programBase = []string{"wire/...", "internal/host", "internal/proc", "internal/textfile"}
+var programBase = []string{"wire", "wire/certs", "wire/peer", "wire/textapi", "internal/host", "internal/proc", "internal/textfile"}
 
 // sharedRows describes the packages that all programs build on.
 var sharedRows = map[string]row{

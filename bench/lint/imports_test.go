@@ -32,6 +32,10 @@ const (
 )
 
 var (
+	// layers ranks the top-level directories. No row can permit an import against this order.
+	layers = map[string]int{"internal": 1, "shard": 2, "wire": 3, "node": 4, "router": 4, "client": 5, "gateway": 6,
+		"cli": 7, "bench": 8}
+
 	// restrictedLibraries are banned from every package whose row does not permit them.
 	restrictedLibraries = []string{rocksDB, raft}
 
@@ -69,6 +73,14 @@ func isUnder(path, parent string) bool {
 	return path == parent || strings.HasPrefix(path, parent+"/")
 }
 
+// pointsDown reports whether an imported package is in its importer's top-level directory, or in one of a lower layer.
+func pointsDown(importer, imported string) bool {
+	upper, _, _ := strings.Cut(importer, "/")
+	lower, _, _ := strings.Cut(imported, "/")
+
+	return layers[lower] > 0 && (upper == lower || layers[lower] < layers[upper])
+}
+
 // permits reports whether the row's package may import a path.
 func (r row) permits(path string) bool {
 	if name, ours := strings.CutPrefix(path, modulePath+"/"); ours {
@@ -88,7 +100,7 @@ func (r row) permits(path string) bool {
 	return !r.pure || !slices.ContainsFunc(impureLibraries, covers)
 }
 
-// checkImports reports a package without a row, and every import that its row does not permit.
+// checkImports reports a package without a row, and every import that its row or its layer does not permit.
 func checkImports(p sourcePackage) []finding {
 	r, ok := allRows()[p.name]
 	if !ok {
@@ -99,7 +111,8 @@ func checkImports(p sourcePackage) []finding {
 	for _, file := range p.files {
 		for _, spec := range file.Imports {
 			path, _ := strconv.Unquote(spec.Path.Value) // the parser has validated it
-			if !r.permits(path) {
+			name, ours := strings.CutPrefix(path, modulePath+"/")
+			if !r.permits(path) || ours && !pointsDown(p.name, name) {
 				found = append(found, p.finding(spec.Pos(), "import", "%s must not import %s", p.name, path))
 			}
 		}
@@ -122,24 +135,24 @@ func checkUnusedRows(packages []sourcePackage) []finding {
 	return found
 }
 
-// Every layer imports from internal, so its packages are leaves, which import only each other. The exceptions are the
-// API's types and the router, which clients share with the gateway, and internal/cli, the part of the command line that
-// bench shares. Only tools import that.
-func TestInternalPackagesAreLeaves(t *testing.T) {
-	const commands = "internal/cli"
-	isLeaf := func(name string) bool {
-		isException := name == "internal/api" || name == "internal/router" || isUnder(name, commands)
-		return strings.HasPrefix(name, "internal/") && name != "internal/..." && !isException
-	}
-
-	for name, r := range allRows() {
-		for _, imported := range r.imports {
-			if isLeaf(name) && !isLeaf(imported) {
-				t.Errorf("%s must be a leaf, but its row permits %s", name, imported)
-			}
-		}
-		if (isLeaf(name) || !isTool(name)) && r.permits(modulePath+"/"+commands+"/dev") {
-			t.Errorf("%s must not import from %s, but its row permits that", name, commands)
+func TestDirectoriesImportOnlyLowerLayers(t *testing.T) {
+	for _, c := range []struct {
+		importer, imported string
+		want               bool
+	}{
+		{"wire/api", "shard", true},
+		{"node/store", "node/wal", true},
+		{"bench", "cli/dev", true},
+		{"shard/sim", "wire", false},
+		{"internal/proc", "shard", false},
+		{"node", "router", false},
+		{"router", "node/wal", false},
+		{"gateway/command", "cli/progress", false},
+		{"bench", "unlisted", false},
+		{"unlisted", "shard", false},
+	} {
+		if got := pointsDown(c.importer, c.imported); got != c.want {
+			t.Errorf("%s may import %s: got %v, want %v", c.importer, c.imported, got, c.want)
 		}
 	}
 }

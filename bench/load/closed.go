@@ -9,7 +9,7 @@ import (
 
 	"tandem/bench/httpload"
 	"tandem/bench/rig"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // Throughput is the result of ClosedLoop.

@@ -13,7 +13,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 var errFill = errors.New("not all users were created")

@@ -12,7 +12,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // ReadBack is the result of reading all users back at the end of a run (the check phase). The count and the lists are

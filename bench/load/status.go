@@ -12,7 +12,7 @@ import (
 
 	"tandem/bench/rig"
 	"tandem/bench/target"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // How often a gateway's /status is read during a run, and how long a read may take. /status has each node's count of

@@ -18,7 +18,7 @@ import (
 	"tandem/bench/report"
 	"tandem/bench/rig"
 	"tandem/bench/target"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // directStep is a closed loop of creates through the direct transport.

@@ -26,7 +26,7 @@ import (
 	"tandem/bench/report"
 	"tandem/bench/rig"
 	"tandem/bench/target"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/shard"
 )
 

@@ -15,7 +15,7 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/load"
 	"tandem/bench/rig"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // Report is the result of a run, as stored in report.json. Durations are in nanoseconds. Points in time are relative

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/shard"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 	"tandem/internal/proc"
 	"tandem/wire/textapi"
 )

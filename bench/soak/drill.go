@@ -21,10 +21,10 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/rig"
 	"tandem/bench/workload"
+	"tandem/cli/dev"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
-	"tandem/internal/cli/dev"
 	"tandem/internal/proc"
+	"tandem/wire/api"
 )
 
 // DrillCommand is "bench drill".

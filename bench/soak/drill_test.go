@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func TestStoriesRepeatAndCoverEveryFault(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard/space"
+	"tandem/wire/api"
 )
 
 // feature is something that is used during the faults of every round.

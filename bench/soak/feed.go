@@ -7,7 +7,7 @@ import (
 	"maps"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // folded is the state of a consumer that applies each line of the feed exactly once.

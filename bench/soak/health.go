@@ -15,9 +15,9 @@ import (
 	"tandem/bench/fault"
 	"tandem/bench/load"
 	"tandem/bench/target"
+	"tandem/cli/dev"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
-	"tandem/internal/cli/dev"
+	"tandem/wire/api"
 )
 
 // restPeriod is how long no log may grow before the users count as final. It exceeds the gateway's deadline.

@@ -17,8 +17,8 @@ import (
 	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // indexNames returns the indexes of a run's cluster.

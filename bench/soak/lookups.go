@@ -13,7 +13,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // query is a lookup or a search.

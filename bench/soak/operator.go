@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // remedy is something that the operator does once the status has called for it for some time.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // plots are the stories whose faults need an order that chance would rarely find. Each gets a victim, whose disk it may

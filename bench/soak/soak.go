@@ -19,8 +19,8 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/rig"
 	"tandem/bench/workload"
+	"tandem/cli/dev"
 	"tandem/client/httpapi"
-	"tandem/internal/cli/dev"
 	"tandem/shard"
 )
 

@@ -18,9 +18,9 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/bench/target"
+	"tandem/cli/dev"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
-	"tandem/internal/cli/dev"
+	"tandem/wire/api"
 )
 
 var (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
-	"tandem/internal/cli/dev"
+	"tandem/cli/dev"
 )
 
 // story is all that a seed decides about a round of a drill.

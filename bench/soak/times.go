@@ -9,7 +9,7 @@ import (
 
 	"tandem/bench/rig"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // metas are the ETags and times of users, by id.

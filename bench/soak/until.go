@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/cli/dev"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
-	"tandem/internal/cli/dev"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

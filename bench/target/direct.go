@@ -15,9 +15,9 @@ import (
 
 	"tandem/bench/rig"
 	"tandem/bench/workload"
+	"tandem/cli/dev"
 	"tandem/client"
-	"tandem/internal/api"
-	"tandem/internal/cli/dev"
+	"tandem/wire/api"
 )
 
 // DirectScheme starts the URL of a cluster's nodes, for the direct transport of package client.

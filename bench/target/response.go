@@ -12,7 +12,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // Sample records the outcome of one request. Times are relative to the start of the run.

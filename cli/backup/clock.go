@@ -7,8 +7,8 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // recheckSkewAfter is how long a correction of the gateway's clock is used before it is measured again.

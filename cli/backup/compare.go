@@ -10,7 +10,7 @@ import (
 
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // Census has the id and the fingerprint of each user that was read from a cluster, by shard of the backup. Most of it

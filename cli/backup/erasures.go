@@ -11,8 +11,8 @@ import (
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // maxErasurePause is how long the feed may rest while the erasures are read. Together with maxSwitchPause, it is below

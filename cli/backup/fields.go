@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
+	"tandem/wire/api"
 )
 
 // In this file, a value is JSON in normal form, or "" if it is absent. A path has the names that lead to a value, each

@@ -11,9 +11,9 @@ import (
 
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // writeRandomLog writes a backup of one shard, and returns the users that remain, by id.

@@ -5,8 +5,8 @@ import (
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 
-	"tandem/internal/api"
 	"tandem/shard/attributes"
+	"tandem/wire/api"
 )
 
 // Scope says what an undo restores of the users that exist. The zero value is everything.

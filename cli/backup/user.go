@@ -8,7 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // User is a user to restore.

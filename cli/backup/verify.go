@@ -10,8 +10,8 @@ import (
 	"tandem/cli/backup/directory"
 	"tandem/cli/backup/manifest"
 	"tandem/cli/progress"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // Report is the result of verifying a backup.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"tandem/internal/api"
 	"tandem/internal/kafka"
+	"tandem/wire/api"
 )
 
 // The consumer follows the manual. It reads one partition after another, so that a reset comes after the new copy in

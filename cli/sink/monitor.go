@@ -15,9 +15,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/kafka"
 	"tandem/internal/proc"
+	"tandem/wire/api"
 )
 
 const serverTimeout = 10 * time.Second

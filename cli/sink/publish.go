@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/kafka"
+	"tandem/wire/api"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 
 	"tandem/client/httpapi"
 	"tandem/gateway/gatewaytest/ports"
-	"tandem/internal/api"
 	"tandem/internal/kafka"
+	"tandem/wire/api"
 )
 
 // script is a gateway whose feed is a fixed list of lines. A token is the number of lines before its checkpoint.

@@ -3,8 +3,8 @@ package uniques
 import (
 	"slices"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // Shared names users that have the same value.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func TestOnlyTheRefusedValueIsGivenUp(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"tandem/cli/userfile/members"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 func TestAttributesAndTimesAreReadBackExactly(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/xuri/excelize/v2"
 
 	"tandem/cli/userfile/merge"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // checkLinear fails if a job of ten times the size takes far more than ten times the allocations.

@@ -10,7 +10,7 @@ import (
 	"github.com/xuri/excelize/v2"
 
 	"tandem/cli/userfile/merge"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func TestUsersAboveASortedHeaderAreRead(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"tandem/cli/userfile/internal/lists"
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/systems"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // maxLayouts bounds the memory for a file whose users have ever new members.

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"tandem/cli/userfile/codec"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 const (

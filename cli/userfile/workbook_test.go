@@ -9,7 +9,7 @@ import (
 
 	"github.com/xuri/excelize/v2"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // typedWorkbook returns a workbook as a person would make it, with a copy of its table on each of the given sheets.

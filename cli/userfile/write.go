@@ -20,8 +20,8 @@ import (
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/merge"
-	"tandem/internal/api"
 	"tandem/internal/ndjson"
+	"tandem/wire/api"
 )
 
 // guard is the prefix that keeps a spreadsheet from running an exported value as a formula.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // awkwardUsers returns users whose fields consist of text that file formats and spreadsheets treat specially.

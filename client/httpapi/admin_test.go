@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // An index that is being built counts, and an outage must not be taken for a missing index.

@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/wire/api"
 )
 
 // Flags specify how to reach a gateway.

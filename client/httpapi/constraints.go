@@ -7,8 +7,8 @@ import (
 	"net/url"
 	"time"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 const constraintsPath = "/admin/unique/"

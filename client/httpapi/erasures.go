@@ -11,8 +11,8 @@ import (
 	"slices"
 	"sync"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // erasureReaders is for how many shards ReadErasures asks at a time.

@@ -15,7 +15,7 @@ import (
 	"strconv"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // defaultStall is how long a feed may send nothing before it fails with ErrStalled. A gateway sends a checkpoint about

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 const (

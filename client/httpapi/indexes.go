@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"strconv"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 const indexesPath = "/admin/indexes"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // transport sends each request with the token and the CAs that their files have at that moment, so that both can be

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // UniqueFields returns the fields that have a unique constraint, verified or not. It needs only the read role, and

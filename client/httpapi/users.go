@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 const (

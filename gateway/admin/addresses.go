@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/internal/shell"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // addUnrecorded reports the nodes that have no address in the roster. After all nodes have moved, they withhold the

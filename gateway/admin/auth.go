@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/wire/textapi"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 )
 

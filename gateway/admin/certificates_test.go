@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/internal/api"
 	"tandem/internal/proc"
+	"tandem/wire/api"
 )
 
 // action has the verb of a CHANGE command, and says which fields of an api.NodeChange follow it as arguments. The

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

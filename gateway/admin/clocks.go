@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // clockOffset returns how far a node's wall clock is ahead of ours, in ns, given its reading during a query that has

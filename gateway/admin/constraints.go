@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"tandem/internal/api"
 	"tandem/internal/shell"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/internal/api"
 	"tandem/internal/shell"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

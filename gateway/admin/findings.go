@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // minFreeDisk is the fraction of a node's disk that must be free; less is reported as a problem.

@@ -10,11 +10,11 @@ import (
 
 	"tandem/cli"
 	"tandem/gateway/metrics"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/readiness"
 	"tandem/shard/space"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

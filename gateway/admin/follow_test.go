@@ -8,10 +8,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
 	"tandem/internal/proc"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

@@ -3,8 +3,8 @@ package admin
 import (
 	"slices"
 
-	"tandem/internal/api"
 	"tandem/shard/index"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

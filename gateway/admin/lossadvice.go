@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/internal/api"
 	"tandem/internal/shell"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/spare"
+	"tandem/wire/api"
 )
 
 // spareStores returns the stores on the nodes' disks that are not members: those that were set aside, and those

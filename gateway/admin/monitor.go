@@ -11,9 +11,9 @@ import (
 
 	"tandem/gateway/forward"
 	"tandem/gateway/metrics"
-	"tandem/internal/api"
 	"tandem/internal/delays"
-	"tandem/internal/router"
+	"tandem/router"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
 	"tandem/shard/space"
+	"tandem/wire/api"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )

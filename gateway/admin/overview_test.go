@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
 	"tandem/internal/proc"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/readiness"
+	"tandem/wire/api"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )

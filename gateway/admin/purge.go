@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/space"
+	"tandem/wire/api"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )

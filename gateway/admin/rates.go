@@ -11,7 +11,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"tandem/gateway/metrics"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // rateWindow is the period over which rates and latencies are measured.

@@ -11,11 +11,11 @@ import (
 
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
-	"tandem/internal/api"
 	"tandem/internal/delays"
 	"tandem/internal/proc"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )

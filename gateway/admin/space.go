@@ -3,8 +3,8 @@ package admin
 import (
 	"strings"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

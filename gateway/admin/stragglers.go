@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

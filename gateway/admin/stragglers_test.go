@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
 	"tandem/internal/proc"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/peer"
 	"tandem/wire/textapi"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/wire/peer"
 )

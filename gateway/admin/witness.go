@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strconv"
 
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // replicationUnknown is the Replication value of a shard whose backup is out of sync, when no node has reported on the

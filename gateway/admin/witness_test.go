@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/replica"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

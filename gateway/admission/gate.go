@@ -10,7 +10,7 @@ import (
 	"tandem/gateway/metrics"
 	"tandem/internal/delays"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 )

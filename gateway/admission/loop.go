@@ -5,7 +5,7 @@ import (
 
 	"tandem/internal/delays"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard/admit"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
-	"tandem/aggregator/fold"
-	"tandem/internal/api"
+	"tandem/gateway/aggregator/fold"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 )
 

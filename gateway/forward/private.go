@@ -5,8 +5,8 @@ import (
 	"slices"
 	"sync"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // Hides reports whether a reply is from a copy that lacks exactly the private attributes.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"tandem/internal/api"
 	"tandem/shard/space"
+	"tandem/wire/api"
 )
 
 // purgeTimeout is how long an aggregator may take to respond. It pauses while it copies its users for a snapshot.

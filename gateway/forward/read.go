@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // MetaQuery is the only query that an aggregator accepts. It adds the meta to a user.

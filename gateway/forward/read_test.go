@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 )
 

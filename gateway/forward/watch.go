@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 const (

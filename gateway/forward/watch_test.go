@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // Limits on a cached head (request line and headers), so that an idle connection retains little memory.

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // connKey is the key of a request's connection in its context.

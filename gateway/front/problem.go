@@ -16,7 +16,7 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/gateway/metrics"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // builtinHeaders are the headers of the error responses that net/http sends without calling a handler. Such a response

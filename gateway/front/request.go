@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // plainPrefixes are the possible beginnings of a plain request, that is, one that the fast path serves.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"tandem/gateway/metrics"
-	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/wire/api"
 )
 
 // maxHeaderBytes limits a request's headers; net/http allows 4 KiB more than this.

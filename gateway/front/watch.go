@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // Prolong gives the handler of a request without a body more time to respond. It returns a channel that is closed if

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // Client sends requests to a gateway, and checks each response against the OpenAPI description.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
+	"tandem/wire/api"
 )
 
 // AwaitLinks polls until all connections to a node are up or, if up is false, until all are down.

@@ -11,7 +11,7 @@ import (
 
 	"tandem/internal/delays"
 	"tandem/internal/proc"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/readiness"
 	"tandem/wire/certs"

@@ -3,8 +3,8 @@ package rest
 import (
 	"tandem/gateway/admin"
 	"tandem/gateway/forward"
-	"tandem/internal/api"
 	"tandem/shard/space"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

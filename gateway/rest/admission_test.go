@@ -15,7 +15,7 @@ import (
 	"tandem/gateway/admission"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"tandem/gateway/forward"
-	"tandem/internal/api"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // preferAggregator wraps the handler that reads a user from its shard. If the gateway has aggregators, it first asks

@@ -13,10 +13,10 @@ import (
 
 	"tandem/gateway/forward"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 )
 

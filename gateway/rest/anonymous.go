@@ -7,8 +7,8 @@ import (
 
 	"tandem/gateway/admin"
 	"tandem/gateway/auth"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

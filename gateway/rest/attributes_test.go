@@ -14,10 +14,10 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // withAttributes returns a user as JSON. It has no attributes if they are "".

@@ -12,8 +12,8 @@ import (
 	"tandem/gateway/admission"
 	"tandem/gateway/auth"
 	"tandem/gateway/front"
-	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/wire/api"
 )
 
 // tokenKey is the context key for the token that authorized a request.

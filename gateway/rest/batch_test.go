@@ -15,10 +15,10 @@ import (
 	"tandem/gateway/admission"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // lineResult is one line of a batch response.

@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strconv"
 
-	"tandem/internal/api"
 	"tandem/internal/ndjson"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // This file has the format of a batch. Both the request and the response have one line of JSON for each write:

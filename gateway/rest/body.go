@@ -12,7 +12,7 @@ import (
 	"regexp"
 	"strings"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // byteOrderMark is what Windows programs write at the start of UTF-8. A JSON parser may ignore it (RFC 8259, section

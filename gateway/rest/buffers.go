@@ -11,9 +11,9 @@ import (
 
 	"tandem/gateway/front"
 	"tandem/gateway/metrics"
-	"tandem/internal/api"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
+	"tandem/wire/api"
 )
 
 // The response to a list or a batch stays in memory until the client has read it, so it reserves its size from a budget

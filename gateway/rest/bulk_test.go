@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/wire/api"
 )
 
 func TestOnlyABulkClientWaitsForItsTurn(t *testing.T) {

@@ -13,12 +13,12 @@ import (
 
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // writesSeen returns the writes that the nodes received.

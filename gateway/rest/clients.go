@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"tandem/gateway/front"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // maxRateEntries limits how many clients the rate limiter tracks. It evicts the least recently seen.

@@ -11,9 +11,9 @@ import (
 
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // awaitMismatch polls until all connections to a node are rejected for the given mismatch.

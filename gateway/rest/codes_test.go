@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func hasCode(body, code string) bool { return strings.Contains(body, `"code":"`+code+`"`) }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 const (

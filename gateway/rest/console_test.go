@@ -13,7 +13,7 @@ import (
 
 	"tandem/gateway/front"
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // TestConsoleIsSelfContained checks that all assets of the page are served, and that its policy forbids other origins.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/julienschmidt/httprouter"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"tandem/internal/api"
 	"tandem/internal/host"
+	"tandem/wire/api"
 )
 
 // quickRequest is the duration below which a request counts as quick, a sign that the gateway is not overloaded.

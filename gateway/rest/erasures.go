@@ -7,10 +7,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/internal/api"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 const erasuresPerPage = 1000

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // This file has the scenarios of TestTheExampleClients that need no write.

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // behindFlakyProxy puts the gateway behind a proxy that forces clients to retry. The proxy drops the first response to

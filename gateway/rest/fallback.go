@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // This file responds to the requests that no route serves.

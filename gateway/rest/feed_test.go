@@ -17,10 +17,10 @@ import (
 
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/feed"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // readFeed returns the lines of a feed that ends.

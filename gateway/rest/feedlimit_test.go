@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"tandem/gateway/auth"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // freeFeeds returns how many feeds a new caller could open.

@@ -6,10 +6,10 @@ import (
 	"strconv"
 	"strings"
 
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/feed"
+	"tandem/wire/api"
 )
 
 // feedParameters are the query parameters of the feed.

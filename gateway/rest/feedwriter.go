@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"tandem/gateway/front"
-	"tandem/internal/api"
 	"tandem/internal/ndjson"
 	"tandem/shard"
 	"tandem/shard/feed"
+	"tandem/wire/api"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/swaggest/swgui/v5/static"
 	"sigs.k8s.io/yaml"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // consoleFiles holds the console's page and all of its assets.

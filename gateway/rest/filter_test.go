@@ -12,11 +12,11 @@ import (
 
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 var filteredPaths = []string{"/api/user", "/api/user/count"}

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 const bothPatchTypes = "application/merge-patch+json, application/json"

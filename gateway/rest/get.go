@@ -6,11 +6,11 @@ import (
 	"net/http"
 
 	"tandem/gateway/admission"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // getUser handles GET /api/user/{id}.

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"tandem/internal/api"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/readiness"
+	"tandem/wire/api"
 )
 
 // isHealthPath reports whether a path is a health check. Those need no token and are not rate-limited.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // readyz requests the results of all readiness checks.

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // always overrides the response to all requests of one kind.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/uuid"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // The gateway keeps no state for an Idempotency-Key. It derives the request id from the key, so a retry has the same id

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"tandem/gateway/admission"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // statusAbandoned stands for 503 in metrics, logs and traces if the gateway gave up because the client had left, which

@@ -15,11 +15,11 @@ import (
 
 	"tandem/gateway/admission"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/admit"
+	"tandem/wire/api"
 )
 
 const (

@@ -7,13 +7,13 @@ import (
 	"github.com/google/uuid"
 
 	"tandem/gateway/admission"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/admit"
 	"tandem/shard/search"
 	"tandem/shard/unique"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // A batch's lines for one shard are sent in groups called waves, and each wave passes admission control separately.

@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // byIndex is a query that only a search by the index on group serves.

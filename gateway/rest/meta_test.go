@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // metaOf returns the meta of a user, after checking that its ETag is the header's.

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"tandem/gateway/metrics"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 )
 

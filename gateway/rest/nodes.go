@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"tandem/gateway/admin"
-	"tandem/internal/api"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

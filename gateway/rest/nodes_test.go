@@ -17,10 +17,10 @@ import (
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
-	"tandem/internal/api"
 	"tandem/internal/proc"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 	"tandem/wire/textapi"
 )

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // description is the part of page/openapi.yaml that these tests read directly.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // parseQuery parses a query string and lists its unknown and repeated parameters, sorted by name. Only id and the

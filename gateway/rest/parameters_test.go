@@ -9,7 +9,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func TestParameters(t *testing.T) {
@@ -76,7 +76,7 @@ func TestOpenAPIHasTheParametersOfListsAndCounts(t *testing.T) {
 		}
 		for _, name := range described {
 			if !slices.Contains(accepted, name) {
-				t.Errorf("GET %s refuses %s; add it to Parameters in internal/api/parameters.go", route, name)
+				t.Errorf("GET %s refuses %s; add it to Parameters in wire/api/parameters.go", route, name)
 			}
 		}
 	}

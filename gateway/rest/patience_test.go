@@ -14,10 +14,10 @@ import (
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
-	"tandem/internal/api"
 	"tandem/internal/host"
 	"tandem/shard/admit"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // stall is how long slow nodes take, which is several times the budget of a patient rig.

@@ -7,7 +7,7 @@ import (
 
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/wire"
 )
 

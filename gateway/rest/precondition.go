@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // maxReadTags is the most ETags in a precondition of a read. It is effectively no limit, because a read's ETags, unlike

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // TestPreconditions checks the table in docs/rest.md, for an existing and a missing user. Headers are pairs of name and

@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"slices"
 
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/edit"
+	"tandem/wire/api"
 )
 
 // includeOf returns what a response may have of each user, given what its request has asked for. Every user that the

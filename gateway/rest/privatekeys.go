@@ -9,9 +9,9 @@ import (
 
 	"tandem/gateway/admin"
 	"tandem/gateway/forward"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/textapi"
 )
 

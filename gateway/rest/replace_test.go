@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // replaceLine returns a batch line that replaces a user, with further members of the line.

@@ -12,7 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/wire"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"tandem/gateway/front"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
+	"tandem/wire/api"
 )
 
 const (

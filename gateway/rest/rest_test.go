@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 const ada = `{"id":"13AE742","name":"Ada","email":"ada@example.org","group":7}`

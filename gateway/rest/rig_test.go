@@ -22,7 +22,7 @@ import (
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
 	"tandem/internal/proc"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/wire/certs"
 )

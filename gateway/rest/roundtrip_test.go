@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // escapeAll returns the longest JSON encoding of a text, with every UTF-16 code unit escaped.

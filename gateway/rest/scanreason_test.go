@@ -9,10 +9,10 @@ import (
 
 	"tandem/gateway/auth"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 func TestAScanHasAReasonAndIsCounted(t *testing.T) {

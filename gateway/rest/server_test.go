@@ -19,9 +19,9 @@ import (
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/gateway/metrics"
-	"tandem/internal/api"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // serveAsMain starts the gateway's real server and listener, and returns the address. readTimeout limits the time to

@@ -10,7 +10,7 @@ import (
 	"tandem/gateway/admin"
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 	"tandem/wire/textapi"
 )

@@ -3,10 +3,10 @@ package rest
 import (
 	"time"
 
-	"tandem/internal/api"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // renewAfter is the age from which a request's stamp is answered with a fresh one. A busy client thus always has a

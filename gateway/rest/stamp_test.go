@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest"
-	"tandem/internal/api"
 	"tandem/internal/host"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // foreignStamp returns a stamp that another gateway of a rig's nodes issued some time ago.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"tandem/gateway/admin"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 const (

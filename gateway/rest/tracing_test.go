@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/wire"
 )

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 const username = "attributes.username"

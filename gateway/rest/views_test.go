@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/router"
+	"tandem/router"
 	"tandem/shard"
 	"tandem/wire"
 )

@@ -6,7 +6,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/rs/cors"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 const crossOriginDetail = "a page of another origin may not write to a gateway without tokens; if the page is yours, " +

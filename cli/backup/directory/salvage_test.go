@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"tandem/cli/backup/manifest"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 const frameLines = 3

@@ -13,7 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"tandem/cli/backup/manifest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

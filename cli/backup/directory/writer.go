@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"tandem/cli/backup/manifest"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // A shard's buffered lines are compressed and written once they reach maxFrameBytes. With many shards that happens

@@ -14,7 +14,7 @@ import (
 
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // MaxPageUsers is the largest page that a gateway returns.

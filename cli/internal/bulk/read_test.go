@@ -17,7 +17,7 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/client/httpapi"
 	"tandem/gateway/gatewaytest/ports"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // cancelingLog is a log that cancels a context when the first message is written to it.

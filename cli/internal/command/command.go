@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // Timeouts and intervals that all commands share.

@@ -11,8 +11,8 @@ import (
 	"tandem/cli/internal/bulk"
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // Result is the outcome of a constraint's check, as "tandem index create --unique" prints it.

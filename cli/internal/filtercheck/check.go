@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/search"
+	"tandem/wire/api"
 )
 
 // Check is the state of the check of one filter.

@@ -13,7 +13,7 @@ import (
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/systems"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // Auth0 exports a database account that is linked to another one only among that one's identities, but its hash under

@@ -10,7 +10,7 @@ import (
 	"tandem/cli/userfile/members"
 	"tandem/cli/userfile/merge"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // isEmptyCluster reports whether a cluster is known to have no users. The senders report a gateway's failure.

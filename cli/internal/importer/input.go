@@ -10,9 +10,9 @@ import (
 	"tandem/cli/userfile"
 	"tandem/cli/userfile/codec"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard"
 	"tandem/shard/attributes"
+	"tandem/wire/api"
 )
 
 // maxInvalidStart is how many invalid lines a file may start with before the import gives up on it.

@@ -16,8 +16,8 @@ import (
 	"tandem/cli/userfile/merge"
 	"tandem/cli/userfile/systems"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard/attributes"
+	"tandem/wire/api"
 )
 
 // A merge reads a user, and replaces it only if it would change and still has that ETag. A line that can create its

@@ -13,9 +13,9 @@ import (
 	"tandem/cli/internal/command"
 	"tandem/cli/userfile/members"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/shell"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // An import publishes no secret. It makes the attribute private before it sends the first line that has one. If it

@@ -18,9 +18,9 @@ import (
 	"tandem/cli/userfile"
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
-	"tandem/internal/api"
 	"tandem/internal/ndjson"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"tandem/cli/userfile"
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/merge"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func TestMovedCellsAreToldFromEdits(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 
 	"tandem/cli/userfile/members"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/shell"
 	"tandem/shard"
 	"tandem/shard/unique"
+	"tandem/wire/api"
 )
 
 // These limits leave room in a filter for the field, the group and the operators.

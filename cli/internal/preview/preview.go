@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"tandem/cli/progress"
-	"tandem/internal/api"
 	"tandem/shard/attributes"
+	"tandem/wire/api"
 )
 
 // Write is a write that a dry run has left out.

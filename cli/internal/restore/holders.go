@@ -13,8 +13,8 @@ import (
 	"tandem/cli/progress"
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // maxValueLookups is for how many unique values a restore looks up the users. For more, it reads all users.

@@ -10,10 +10,10 @@ import (
 
 	"tandem/cli/backup"
 	"tandem/cli/internal/command"
-	"tandem/internal/api"
 	"tandem/internal/shell"
 	"tandem/internal/textfile"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // selectedFields parses --fields. It returns nil if the flag is not given.

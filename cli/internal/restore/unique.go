@@ -17,10 +17,10 @@ import (
 	"tandem/cli/progress"
 	"tandem/cli/uniques"
 	"tandem/client/httpapi"
-	"tandem/internal/api"
 	"tandem/internal/proc"
 	"tandem/internal/shell"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
 // countYielded adds the users of a finished batch that were created without some unique values to the result.

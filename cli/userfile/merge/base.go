@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"tandem/cli/userfile/fields"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 // A base is basePrefix, followed by a checksum of each cell of a row as it was exported. The prefix keeps a spreadsheet

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/text/encoding/traditionalchinese"
 
 	"tandem/cli/userfile/fields"
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 var (

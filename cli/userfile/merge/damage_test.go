@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/api"
+	"tandem/wire/api"
 )
 
 func TestDamageIsToldFromEdits(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
-	"tandem/internal/api"
 	"tandem/internal/shell"
 	"tandem/shard/attributes"
+	"tandem/wire/api"
 )
 
 // Change says which parts of a line's user apply to a stored user.

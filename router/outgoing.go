@@ -1,0 +1,144 @@
+package router
+
+import (
+	"time"
+
+	"tandem/internal/capability"
+	"tandem/internal/host"
+	"tandem/shard"
+	"tandem/wire"
+	"tandem/wire/api"
+)
+
+// A busy gateway holds requests back until the node starts to respond to the previous socket write, like Nagle's
+// algorithm (RFC 896). The held requests then share one socket write, one iteration of the node's loop and one fsync.
+// The sharing saves more time than the holding costs.
+const (
+	BusyFrom = 24                   // the gateway is busy if this many client requests are in flight
+	maxHold  = 2 * time.Millisecond // the longest time for which requests are held back
+)
+
+// outgoing tracks the requests that a session has sent.
+type outgoing struct {
+	pending   map[uint64]request // by frame id
+	surveys   []waitingSurvey    // oldest first
+	lastID    uint64             // the id of the latest frame
+	scratch   *wire.Message      // a copy of the message being encoded, because the original is read-only
+	heldFor   uint64             // the id of the frame whose response ends the current hold on requests; 0 for none
+	holdTimer *time.Timer        // releases the held requests after maxHold
+}
+
+// encodeRequests appends the frames of request r and of those queued behind it, up to about wire.PageBytes. It uses r
+// to hold each of them. A request that cannot be sent gets its reply immediately.
+func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *request) []byte {
+	now := host.Clock()
+	version := s.codec.Version()
+
+	firstID, surveys := out.lastID+1, len(out.surveys)
+	hasGet := false
+
+	for more := true; more; more = len(frames) <= wire.PageBytes && pollRequest(link, r) {
+		m := r.message
+		switch {
+		case len(out.pending) >= maxPending:
+			failRequest(r, queueFullError(link.name))
+		case m == nil:
+			out.surveys = append(out.surveys, waitingSurvey{reply: r.reply, to: r.to, revision: r.survey, firstID: firstID})
+		case version < capability.ErasureFrames && m.Op == shard.EraseUser:
+			r.reply <- reply{message: releaseWithout("erasures"), attempt: r.attempt, to: r.to}
+		case version < capability.EditFrames && len(m.If)+len(m.Edits) > 0: // its frame would be a different write
+			r.reply <- reply{message: releaseWithout("if, increment, add and remove"), attempt: r.attempt, to: r.to}
+		case version < capability.ErasureFrames && m.Kind == wire.Erasures: // so its cluster cannot have any
+			r.reply <- reply{message: &wire.Message{Kind: wire.Page}, attempt: r.attempt, to: r.to}
+		case predatesConnection(r, version):
+			failRequest(r, justConnectedError(link.name))
+		default:
+			hasGet = hasGet || m.Kind == wire.Get
+			frames = s.codec.AppendFrame(frames, addPending(out, r, s, now))
+		}
+	}
+
+	// The outcome of a write would decide the surveys too, but only after the disks.
+	if len(out.surveys) > surveys && !hasGet {
+		*r = request{message: &wire.Message{Kind: wire.Count}}
+		frames = s.codec.AppendFrame(frames, addPending(out, r, s, now))
+	}
+
+	return frames
+}
+
+// predatesConnection reports whether a request was made for a connection with another protocol version.
+func predatesConnection(r *request, version uint64) bool {
+	if version < capability.Surveys {
+		return r.message.Survey != 0
+	}
+
+	return r.message.Kind == wire.Write && r.attempt.period == shard.Period{}
+}
+
+// addPending assigns a frame id to a request and records it as pending. It returns the message to encode, which is
+// valid until the next call.
+func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message {
+	out.lastID++
+	r.written = max(now, r.attempt.sent) // now may have been read before this request was queued
+	out.pending[out.lastID] = *r
+
+	m := out.scratch
+	*m = *r.message
+	m.ID = out.lastID
+	m.Earliest, m.Deadline = r.attempt.period.Earliest, r.attempt.period.Deadline // only write frames carry these
+	if s.codec.Version() < capability.ClusterClock {
+		m.Deadline = r.attempt.startBy + s.clockOffset
+	}
+	if m.Kind == wire.Write && s.codec.Version() < capability.BriefOutcomes {
+		m.Fields &^= shard.Brief
+	}
+	if r.survey != 0 {
+		m.Survey, m.Epoch = r.survey, r.epoch
+	}
+	if r.conditions != nil {
+		m.Match = wireCondition(r.conditions.IfMatch, s.tagSuffix)
+		m.Unless = wireCondition(r.conditions.IfNoneMatch, s.tagSuffix)
+	}
+	return m
+}
+
+// wireCondition converts an If-Match or If-None-Match list to wire format. It keeps only the entity tags with the given
+// suffix, that is, those issued by the node's cluster. The link converts the list for each attempt, because the gateway
+// may not have chosen a cluster when the request arrives.
+func wireCondition(list api.TagList, suffix string) shard.Condition {
+	c := shard.Condition{Kind: list.Kind}
+	for _, tag := range list.Tags {
+		if tag.Suffix == suffix {
+			c.Versions = append(c.Versions, tag.Position)
+		}
+	}
+	return c
+}
+
+// pollRequest receives the next queued request into r, and reports whether there was one.
+func pollRequest(link *Link, r *request) bool {
+	select {
+	case *r = <-link.requests:
+		return true
+	default:
+		return false
+	}
+}
+
+// holdIfBusy starts holding requests back if the gateway is busy. The hold ends with the response to the next frame
+// sent, or after maxHold.
+func holdIfBusy(out *outgoing, isBusy bool) {
+	if isBusy {
+		out.heldFor = out.lastID + 1
+		out.holdTimer.Reset(maxHold)
+	}
+}
+
+// unlessHeld returns the channel requests, or nil while requests are held back, which disables its select case.
+func unlessHeld(requests chan request, out *outgoing) chan request {
+	if _, held := out.pending[out.heldFor]; held {
+		return nil
+	}
+	return requests
+}
