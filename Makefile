@@ -35,19 +35,6 @@ SOURCES := bench cli client gateway internal node router shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
 RACE := ./wire/... ./node/... ./gateway/... ./router/... ./client/... ./cli/... ./internal/...
 RACEFLAGS := -race -gcflags=all=-dwarf=false
-# Unit tests that repeat one check many times, or run external programs. They reach no concurrent code that other tests
-# do not, so the race detector, under which they take ten times as long, skips them.
-REPEATING_TESTS := TestPowerLoss.* TestFlippedBitInTheWALIsCorruption TestAGetNeverHidesAnUnreadableBlock \
-  TestReplayMatchesTheVerdict TestCopiesFromAnyMomentsOfAnOperation TestTheCurlRecipeRuns TestTheExampleClients \
-  TestTheMirrorExampleRuns TestEndlessInputIsRefused TestSalvageAfterDamageAtEveryByte \
-  TestNoIndexMakesAQueryMuchDearerThanAScan
-# All unit tests that take seconds of CPU time.
-SLOW_TESTS := $(REPEATING_TESTS) TestAPurgeRemovesStaleReservations TestAPurgeStartsByItselfAndWaitsForScans \
-  TestBothReplicasCompactAfterAMassDelete TestALookupRespondsLikeAnIndexOrAScan TestEveryWalkVisitsEachUserOnce \
-  TestLargestUsersWithAttributesAreRestored TestInterruptedUndoIsRepeated TestResumedRestoreKeepsItsState \
-  TestSimRepeats TestSimSameTrace TestServiceAfterAStallOfACandidate TestServiceLeaderKilled TestServiceRecordsRoundTrip \
-  TestSimUnique TestSimRareSituations TestLastCopyScriptsReachTheirSituations TestExemptionsOfANewCluster \
-  TestPlantedBugsApply
 # The packages that call RocksDB, or read its files or errors.
 STORAGE := ./node/store ./node/wal ./node/migrate ./node/offline ./node/startup ./node/disk
 FUZZTIME := 10s
@@ -203,19 +190,19 @@ build-release: ## build the last release into bin/release-COMMIT, on Debian 12; 
 	if "$$dir/bin/node" --version 2>/dev/null | grep -F "$$commit" >/dev/null; then exit 0; fi; \
 	rm -rf "$$dir"; mkdir -p "$$dir"; \
 	git archive "$$commit" | tar -x -C "$$dir"; \
-	$(MAKE) -C "$$dir" build COMMIT="$$commit"
+	$(MAKE) -C "$$dir" build COMMIT="$$commit" BUILDFLAGS='$(BUILDFLAGS)'
 
 upgrade: build build-release ## test a rolling upgrade from the last release to this build, under load and with kills, then add a node; ARGS=extra flags
 	@bin/bench upgrade --grow --from bin/release-$(RELEASE)/bin --out $(RESULTS)/upgrade $(ARGS)
 
 # "make test" must be quick on a new machine:
-# - It omits the OpenAPI validator, which takes four minutes of CPU time to compile, SLOW_TESTS, most of TestSim's
+# - It omits the OpenAPI validator, which takes four minutes of CPU time to compile, the slow tests, most of TestSim's
 #   seeds, and the unit tests of bench, which take long to link. FULL=1 includes them all, and .ci/run sets it.
 # - GOGC speeds up the compiler and the unit tests. The smoke test and FULL=1 start real servers, so they drop it.
 # - go vet is left to "make lint".
 # - Many tests wait for timeouts, so more packages and tests run at a time than there are CPUs.
 GOTEST = GOGC=400 go test -exec "env $(DROP_GOGC) $(TEST_RUNNER)" -vet=off -parallel 8 \
-  $(if $(FULL),-tags openapi,-short -skip '^($(subst $() ,|,$(SLOW_TESTS)))$$')
+  $(if $(FULL),-tags openapi,-short)
 DROP_GOGC = $(if $(FULL)$(filter smoke-test,$@),-u GOGC)
 # The packages whose tests take longest start first, so that the others compile meanwhile.
 SLOWEST := ./node ./cli ./gateway/rest ./node/disk ./node/store ./shard/sim
@@ -267,8 +254,8 @@ console-test: test-deps ## test the gateway's console and an HTML report in head
 
 # -vet=off saves time: "make lint" already runs go vet, and the race build would repeat it for every dependency.
 # Many tests wait for timeouts, so more of them run at a time than there are CPUs.
-race: deps ## run the tests under the race detector, except REPEATING_TESTS; RACE=packages
-	@go test $(RACEFLAGS) -vet=off -parallel $$(($$(nproc) + 2)) -timeout 20m -skip '^($(subst $() ,|,$(REPEATING_TESTS)))$$' $(RACE)
+race: deps ## run the tests under the race detector; RACE=packages, TESTFLAGS=go test flags
+	@go test $(RACEFLAGS) -vet=off -parallel $$(($$(nproc) + 2)) -timeout 20m $(TESTFLAGS) $(RACE)
 
 # Compiles the packages for "make race" without running them, so that CI can do that while other tests run.
 race-build: deps

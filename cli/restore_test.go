@@ -18,6 +18,7 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/gateway/rest"
+	"tandem/internal/slow"
 	"tandem/wire/api"
 )
 
@@ -181,6 +182,7 @@ func interruptedRestore(t *testing.T, f *mockFeed, flags ...string) (*rig, []str
 }
 
 func TestResumedRestoreKeepsItsState(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	t.Parallel()
 	// One node's clock is ahead of the gateway's, which ends the run, and another's is behind.
 	for name, later := range map[string]func(*mockFeed) string{

@@ -15,6 +15,7 @@ import (
 
 	"tandem/cli/backup/manifest"
 	"tandem/client/httpapi"
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/wire/api"
 )
@@ -129,6 +130,7 @@ func TestAttributesAndTimesSurviveRestoreAndUndo(t *testing.T) {
 }
 
 func TestLargestUsersWithAttributesAreRestored(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	t.Parallel()
 	source, target, dir := newRig(t, ample, ample), newRig(t, ample, ample), t.TempDir()
 	largest := `{"a":"` + strings.Repeat("x", shard.MaxText-len(`{"a":""}`)) + `"}`

@@ -20,6 +20,7 @@ import (
 	"tandem/cli/internal/bulk"
 	"tandem/gateway/gatewaytest/ports"
 	"tandem/gateway/rest"
+	"tandem/internal/slow"
 )
 
 // accident restores a backup of the users u0 to u<n-1> into a cluster with another number of shards. There it then
@@ -197,6 +198,7 @@ func TestUndoLeavesUsersThatChangeUnderIt(t *testing.T) {
 }
 
 func TestInterruptedUndoIsRepeated(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	t.Parallel()
 	f := newMockFeed(t)
 	f.backUp(f.users("copy", 0, 0, 1200, "old") + caughtUp(1))

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/slow"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/purge"
@@ -44,6 +45,7 @@ func writeAll(t *testing.T, c client, ids []string, op shard.Op, name string) {
 }
 
 func TestBothReplicasCompactAfterAMassDelete(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	t.Parallel()
 	wirings, view, ids := startCluster(t), shard.InitialView(nodetest.Layout, 0), nodetest.IDs(0, 520)
 	replicas := []*bus.Wiring{wirings[view.Leader], wirings[view.Backup]}
@@ -76,6 +78,7 @@ func TestBothReplicasCompactAfterAMassDelete(t *testing.T) {
 // The schedule is based on the purge record in the store, so it survives restarts. The purge must also wait for a scan
 // that keeps replaced files open.
 func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	t.Parallel()
 	w := startCluster(t)[shard.InitialView(nodetest.Layout, 0).Leader]
 	leader, ids, marker := connect(t, w), nodetest.IDs(0, 1), rand.Text()

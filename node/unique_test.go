@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tandem/internal/host"
+	"tandem/internal/slow"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
@@ -64,6 +65,7 @@ func writeEmail(t *testing.T, wirings []*bus.Wiring, op shard.Op, id, email stri
 
 // Only the backup replica's node purges, so it cannot rely on the leader's purge to sweep.
 func TestAPurgeRemovesStaleReservations(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	t.Parallel()
 	wirings := startUnique(t)
 

@@ -14,6 +14,7 @@ var sharedRows = map[string]row{
 	"internal/scratch": {tool: true},
 
 	"internal/fieldtest": {tool: true},
+	"internal/slow":      {tool: true},
 
 	"wire":              {imports: []string{"shard", "shard/search"}},
 	"internal/textfile": {},

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"tandem/cli/userfile/codec"
+	"tandem/internal/slow"
 	"tandem/wire/api"
 )
 
@@ -310,6 +311,7 @@ func TestFormerIDsStayTheSame(t *testing.T) {
 }
 
 func TestEndlessInputIsRefused(t *testing.T) {
+	slow.Repetition(t, "it repeats one check many times, or runs other programs")
 	for _, c := range []struct{ start, filler string }{{titles, "a"}, {`[{"name":"`, "a"}, {"", strings.Repeat(" ", 999) + "\n"}} {
 		member := []byte(gzipped(strings.Repeat(c.filler, 1<<20/len(c.filler))))
 		parts := []io.Reader{strings.NewReader(gzipped(c.start))}

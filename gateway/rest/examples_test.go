@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"tandem/internal/slow"
 	"tandem/wire/api"
 )
 
@@ -191,6 +192,7 @@ func (r *rig) expectAdaKing(t *testing.T) {
 }
 
 func TestTheCurlRecipeRuns(t *testing.T) {
+	slow.Repetition(t, "it repeats one check many times, or runs other programs")
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/recipes.md")
 	if err != nil {
@@ -210,6 +212,7 @@ func TestTheCurlRecipeRuns(t *testing.T) {
 }
 
 func TestTheExampleClients(t *testing.T) {
+	slow.Repetition(t, "it repeats one check many times, or runs other programs")
 	t.Parallel()
 	for _, scenario := range []struct {
 		name   string

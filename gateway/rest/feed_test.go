@@ -17,6 +17,7 @@ import (
 
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/shard/feed"
 	"tandem/wire"
@@ -312,6 +313,7 @@ func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
 }
 
 func TestTheMirrorExampleRuns(t *testing.T) {
+	slow.Repetition(t, "it repeats one check many times, or runs other programs")
 	if err := exec.Command("python3", "-c", "import sqlite3").Run(); err != nil {
 		t.Skip("needs Python with SQLite: ", err)
 	}

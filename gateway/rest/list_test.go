@@ -13,6 +13,7 @@ import (
 
 	"tandem/gateway/gatewaytest"
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/slow"
 	"tandem/wire"
 )
 
@@ -69,6 +70,7 @@ func (r *rig) everyone() []string {
 // TestEveryWalkVisitsEachUserOnce varies the page size and where nodes split their responses. A walk by cursor may end
 // with one empty page.
 func TestEveryWalkVisitsEachUserOnce(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	t.Parallel()
 	r := newRig(t, ample, ample/4)
 	r.store.Fill(1200)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/api"
@@ -202,6 +203,7 @@ func TestABarePlusInsideAUniqueValueIsAMistake(t *testing.T) {
 }
 
 func TestALookupRespondsLikeAnIndexOrAScan(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	t.Parallel()
 	r := newUniqueRig(t)
 	r.store.AddIndexes(shard.EmailIndex)

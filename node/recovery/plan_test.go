@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/internal/slow"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/views"
@@ -153,6 +154,7 @@ func finish(t *testing.T, state views.State) views.State {
 }
 
 func TestCopiesFromAnyMomentsOfAnOperation(t *testing.T) {
+	slow.Repetition(t, "it repeats one check many times, or runs other programs")
 	for _, in := range []shard.Intent{
 		{Kind: shard.AddNode, Name: "db-4", Address: "db-4:7000"},
 		{Kind: shard.DrainNode, Leaving: "db-1"},

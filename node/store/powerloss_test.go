@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/slow"
 	"tandem/node/wal"
 	"tandem/node/wal/format"
 	"tandem/shard"
@@ -217,6 +218,7 @@ func readStore(dir string) (users map[string]uint64, r format.Recovery, err erro
 // device. It is stopped at random moments and the image is copied, which loses whatever the kernel has not yet written
 // back. The test needs root and loop devices.
 func TestPowerLoss(t *testing.T) {
+	slow.Repetition(t, "it repeats one check many times, or runs other programs")
 	if os.Getuid() != 0 {
 		t.Skip("mounting a file system requires root")
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/internal/slow"
 	"tandem/node/wal"
 	"tandem/node/wal/format"
 	"tandem/shard"
@@ -139,6 +140,7 @@ func TestTornAppendIsNotCorruption(t *testing.T) {
 // unaffected shard, but only if no later batch head has the shard's count of parts, which would prove that none was
 // lost. After a reboot, a lost last batch need not be reported as corruption, since it may never have been stored.
 func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
+	slow.Repetition(t, "it repeats one check many times, or runs other programs")
 	t.Parallel()
 	_, file, parts, ends := loggedBatches(t, 60)
 	last := uint64(len(parts))
@@ -180,6 +182,7 @@ func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
 
 // After replaying a corrupt WAL, every shard that the verdict does not list has all its users.
 func TestReplayMatchesTheVerdict(t *testing.T) {
+	slow.Repetition(t, "it repeats one check many times, or runs other programs")
 	t.Parallel()
 	path, file, parts, ends := loggedBatches(t, 40)
 	held := heldBy(testLayout, 0)

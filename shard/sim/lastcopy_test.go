@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/views"
@@ -259,6 +260,7 @@ func (w *simWorld) stopAtLastMove() {
 
 // A script that a change of the protocol has led astray would pass without testing anything.
 func TestLastCopyScriptsReachTheirSituations(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	for script, counter := range map[activity]string{
 		resumesBesideCorrupt: formerCopyLeads,
 		resumesAfterSalvage:  formerSetAside,

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"tandem/internal/slow"
 )
 
 // planted is a deliberate bug. testdata/planted/README.md describes its file.
@@ -101,6 +103,7 @@ func plant(t *testing.T, bug planted) map[string]string {
 }
 
 func TestPlantedBugsApply(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	bugs := readBugs(t)
 	checker := newTypeChecker(t, bugs)
 	for _, bug := range bugs {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/views"
@@ -60,6 +61,7 @@ var rareRuns = map[rare]run{
 // TestSimRareSituations requires that each recorded run passes, and still reaches its situation. A change of the
 // protocol alters the runs. With -sim.rare, the test then looks for new seeds among the variants of the recorded ones.
 func TestSimRareSituations(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	for situation, recorded := range rareRuns {
 		t.Run(string(situation), func(t *testing.T) {
 			if reaches(t, recorded, situation) {

@@ -3,6 +3,7 @@ package sim
 import (
 	"testing"
 
+	"tandem/internal/slow"
 	"tandem/shard"
 )
 
@@ -70,6 +71,7 @@ func TestSimAttributes(t *testing.T) {
 }
 
 func TestSimUnique(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	report := runModes(t, map[options]uint64{withUnique: 12, withUnique | withResize: 2, withUnique | withFeed: 2,
 		withUnique | withIndex: 2})
 	report.require(t, "unique: ", "a value is taken", "a value is not a string", "a stale reservation is taken over",

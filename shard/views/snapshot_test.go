@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"tandem/internal/slow"
 	"tandem/shard"
 )
 
@@ -23,6 +24,7 @@ func decoded(t *testing.T, state State) State {
 }
 
 func TestServiceRecordsRoundTrip(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	state := someState()
 	wantState(t, "decoded state", decoded(t, state), state)
 

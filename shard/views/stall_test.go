@@ -8,11 +8,14 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"tandem/internal/slow"
 )
 
 // A stall of all disks blocks the leader, and also the candidate that is storing its own vote. Whichever is heard first
 // after the stall, the cluster does not wait for another election timeout (rule R12).
 func TestServiceAfterAStallOfACandidate(t *testing.T) {
+	slow.Test(t, "it takes seconds of CPU time")
 	const limit = 40 * time.Millisecond // an election timeout is at least 60 ms
 
 	for _, nodes := range []int{3, 5} {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"tandem/cli/backup/manifest"
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/wire/api"
 )
@@ -47,6 +48,7 @@ func openTemp(t *testing.T) *os.Root {
 }
 
 func TestSalvageAfterDamageAtEveryByte(t *testing.T) {
+	slow.Repetition(t, "it repeats one check many times, or runs other programs")
 	dir := openTemp(t)
 	grown := writeFrames(t, dir, "Ada", 3)
 	f := grown[2]

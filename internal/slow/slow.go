@@ -1,0 +1,30 @@
+// Package slow lets a test say that it is too slow for the checks of every change. Those run with -short, and
+// ".ci/run all" adds the rest.
+//
+// Call either function from the test function itself, with the reason, because .ci/slow-tests looks for it there.
+package slow
+
+import (
+	"runtime/debug"
+	"slices"
+	"testing"
+)
+
+// Test skips a test under -short.
+func Test(t *testing.T, reason string) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("slow: " + reason)
+	}
+}
+
+// Repetition skips a test under -short, and under the race detector, which makes it take ten times as long. It is for a
+// test that repeats one check many times or runs external programs, and reaches no concurrent code that others do not.
+func Repetition(t *testing.T, reason string) {
+	t.Helper()
+	build, known := debug.ReadBuildInfo()
+	detectsRaces := known && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+	if testing.Short() || detectsRaces {
+		t.Skip("slow: " + reason)
+	}
+}
