@@ -5,7 +5,6 @@ import (
 	"os"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/alecthomas/kong"
 
@@ -19,7 +18,7 @@ var reloadable = []string{"slow-request", "log-format", "log-level"}
 
 // runReload rereads the flags, the environment and the configuration file on each SIGHUP. If the new settings are
 // invalid, the node keeps the current ones.
-func runReload(node *bus.Node, slowRequest *atomic.Pointer[time.Duration], current *kong.Application,
+func runReload(node *bus.Node, slowRequest *atomic.Int64, current *kong.Application,
 	signals <-chan os.Signal) {
 	for range signals {
 		var next config.Config
@@ -39,7 +38,7 @@ func runReload(node *bus.Node, slowRequest *atomic.Pointer[time.Duration], curre
 		current = parser.Model
 
 		if slices.Contains(applied, "slow-request") {
-			slowRequest.Store(new(next.SlowRequest))
+			slowRequest.Store(int64(next.SlowRequest))
 		}
 		proc.SetLog(node.Output, next.LogSettings)
 		node.Log.Info("settings reloaded", "taken", applied, "after a restart", needRestart)

@@ -54,7 +54,7 @@ func TestWatchShowsWrites(t *testing.T) {
 		}
 	}
 	raw.Close()
-	for n := byte(4); len(lead.Events.Slots) > 0 || *lead.Events.WantsWrites.Load(); n++ {
+	for n := byte(4); len(lead.Events.Slots) > 0 || lead.Events.WantsWrites.Load(); n++ {
 		if n == 255 {
 			t.Fatal("the subscriber's slot was not freed after it disconnected")
 		}

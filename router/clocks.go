@@ -106,7 +106,7 @@ func IsCutOff(samples []shard.ClockSample, router *Router, now int64) bool {
 func HasLease(router *Router, at int64) bool {
 	for _, node := range router.Views.Load().Nodes {
 		for _, link := range node.Links {
-			if sent := link.confirmed.Load(); sent != nil && at-*sent < shard.PrivateLease {
+			if sent := link.confirmed.Load(); sent != 0 && at-sent < shard.PrivateLease {
 				return true
 			}
 		}
@@ -124,5 +124,5 @@ func sampleRoundTrip(link *Link, s *session, asked, now int64) {
 
 	s.roundTrips = append(s.roundTrips, time.Duration(now-asked))
 	s.roundTrips = s.roundTrips[max(len(s.roundTrips)-keptRoundTrips, 0):]
-	link.transit.Store(new(transitTime(s.roundTrips)))
+	link.transit.Store(int64(transitTime(s.roundTrips)))
 }

@@ -37,7 +37,7 @@ func connect(router *Router, link *Link, down downtime) (session, error) {
 	go func() {
 		timeout := dialTimeout(&router.Config, down) + slackOf(link)
 		greeting := func() shard.Greeting { return currentGreeting(router) }
-		options := peer.Options{FullSegments: !down.timedOut && !*link.dropsLarge.Load()}
+		options := peer.Options{FullSegments: !down.timedOut && !link.dropsLarge.Load()}
 		dialed <- peer.Dial(down.route.Names, timeout, greeting, link.name, router.certs, options)
 	}()
 	c := rejectUntil(link, down.err, dialed, nil)

@@ -31,7 +31,7 @@ func TestPartialResponsesExtendTheWaitUpToTheDeadline(t *testing.T) {
 func TestAListWaitsForTheTransitTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		link := testLink()
-		link.transit.Store(new(6 * time.Hour))
+		link.transit.Store(int64(6 * time.Hour))
 		sent := exchange{nodes: []Node{{Name: "db-0", Links: []*Link{link}}}, frames: []NodeFrame{{}}}
 
 		began := time.Now()

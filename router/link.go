@@ -30,14 +30,14 @@ type Link struct {
 	// runLink's goroutine publishes the following values, and any other may read them.
 	clock     atomic.Pointer[shard.ClockSample] // of the node's uptime; nil before the first connection
 	shared    atomic.Pointer[clockOffset]       // nil until a node has reported the cluster's clock
-	confirmed atomic.Pointer[int64]             // when the last answered ping was sent
+	confirmed atomic.Int64                      // when the last answered ping was sent; 0 before the first
 	pace      atomic.Pointer[admit.Pace]        // nil until the node first refuses a request, and without Config.Paced
-	slack     atomic.Pointer[time.Duration]     // added to the link's timeouts
-	transit   atomic.Pointer[time.Duration]     // how long a request may spend in the network
+	slack     atomic.Int64                      // added to the link's timeouts, in ns
+	transit   atomic.Int64                      // how long a request may spend in the network, in ns
 	version   atomic.Pointer[uint64]            // the protocol of the latest connection; nil before the first
 	conduct   atomic.Pointer[conduct]           // how promptly the node responds
 
-	dropsLarge *atomic.Pointer[bool] // as in peer.Path; the links to a node share it
+	dropsLarge *atomic.Bool // as in peer.Path; the links to a node share it
 }
 
 // request is a message for a link to send. The link delivers exactly one reply for each request.
@@ -82,12 +82,9 @@ func newLink(node string, tick time.Duration, viewReports chan<- viewReport) *Li
 		requests:    make(chan request, maxQueued),
 		retired:     make(chan struct{}),
 		viewReports: viewReports,
-		dropsLarge:  &atomic.Pointer[bool]{},
+		dropsLarge:  &atomic.Bool{},
 	}
-	link.slack.Store(new(time.Duration))
-	link.transit.Store(new(time.Duration))
 	link.conduct.Store(&conduct{})
-	link.dropsLarge.Store(new(false))
 
 	return link
 }

@@ -34,7 +34,7 @@ func IsStandby(set *ViewSet, node int) bool {
 
 // DropsLargePackets reports whether large packets between this gateway and a node are known to vanish (rule R19).
 func DropsLargePackets(node *Node) bool {
-	return node.Links != nil && *node.Links[0].dropsLarge.Load()
+	return node.Links != nil && node.Links[0].dropsLarge.Load()
 }
 
 // checkRoster validates the roster (list of nodes) that a node has sent. A valid roster is either empty, or has at

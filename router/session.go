@@ -137,7 +137,7 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 			noteDelay(link, max(delay, s.slowestPing))
 			noteConduct(router, link, observeTick(&s, delay))
 			s.slowestPing = 0
-			beat.slack = int(max(slackOf(link), *link.transit.Load()) / link.tick)
+			beat.slack = int(max(slackOf(link), time.Duration(link.transit.Load())) / link.tick)
 
 			isLateTick := delay > link.tick/2
 			isResponseDue := len(out.pending) > 0
@@ -198,7 +198,7 @@ func deliverResponses(link *Link, out *outgoing, batch []*wire.Message, s *sessi
 				s.pings = s.pings[1:]
 				sampleRoundTrip(link, s, asked, host.Clock())
 				s.slowestPing = max(s.slowestPing, time.Duration(host.Clock()-asked))
-				link.confirmed.Store(new(asked))
+				link.confirmed.Store(asked)
 				if asked == s.timedPing {
 					s.timedPing = 0
 				}

@@ -31,7 +31,7 @@ func transitTime(roundTrips []time.Duration) time.Duration {
 // transitTo returns the longest transit time of a node's links.
 func transitTo(node *Node) (transit time.Duration) {
 	for _, link := range node.Links {
-		transit = max(transit, *link.transit.Load())
+		transit = max(transit, time.Duration(link.transit.Load()))
 	}
 
 	return transit
@@ -48,7 +48,7 @@ func Slack(nodes []Node) (slack time.Duration) {
 	return slack
 }
 
-func slackOf(link *Link) time.Duration { return *link.slack.Load() }
+func slackOf(link *Link) time.Duration { return time.Duration(link.slack.Load()) }
 
 // noteDelay records how late a link's node or this process was, without having failed, and publishes the link's slack.
 func noteDelay(link *Link, delay time.Duration) {
@@ -56,6 +56,6 @@ func noteDelay(link *Link, delay time.Duration) {
 	link.delays = admit.AddDelay(link.delays, int64(delay), now)
 
 	if slack := time.Duration(admit.SlackAt(link.delays, now)); slack != slackOf(link) {
-		link.slack.Store(new(slack))
+		link.slack.Store(int64(slack))
 	}
 }

@@ -40,7 +40,7 @@ func TestALinkConnectsOverASlowNetwork(t *testing.T) {
 	go runLink(router, link)
 	awaitLinks(t, router, 0, true)
 
-	if got := *link.transit.Load(); got < 2*slowRoundTrip {
+	if got := time.Duration(link.transit.Load()); got < 2*slowRoundTrip {
 		t.Errorf("got a transit time of %v, which is too short for a write", got)
 	}
 }

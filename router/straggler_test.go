@@ -119,7 +119,7 @@ func TestAStragglerIsBypassedUnlessItIsNeeded(t *testing.T) {
 		v.InSync = c.inSync
 		setConduct(straggling(), set.Nodes[v.Leader].Links...)
 		setConduct(c.backup, set.Nodes[v.Backup].Links...)
-		set.Nodes[v.Leader].Links[0].transit.Store(new(maxTransit))
+		set.Nodes[v.Leader].Links[0].transit.Store(int64(maxTransit))
 
 		w, p := NextWave(nil, 1), &pass{views: set, now: 1, deadline: math.MaxInt64}
 		op := &w.Operations[0]
@@ -156,7 +156,7 @@ func TestACoverAvoidsAStragglerUnlessItIsNeeded(t *testing.T) {
 func TestAFeedIgnoresTheSlackOfOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		router, set := idleRouter()
-		set.Nodes[0].Links[0].slack.Store(new(time.Second))
+		set.Nodes[0].Links[0].slack.Store(int64(time.Second))
 
 		began := time.Now()
 		got := awaitEach(sendFrames(router, []NodeFrame{{node: 1, message: &wire.Message{}}}), changesTimeout)

@@ -46,7 +46,8 @@ var (
 	pureTime = []string{"Duration", "Nanosecond", "Microsecond", "Millisecond", "Second", "Minute", "Hour"}
 
 	// permittedSync lists, by package, what may be used of sync and sync/atomic. The rest guards shared mutable state.
-	permittedSync = map[string][]string{"sync": {"WaitGroup", "OnceFunc"}, "sync/atomic": {"Pointer"}}
+	// checkLocks rejects the use of these atomics as locks.
+	permittedSync = map[string][]string{"sync": {"WaitGroup", "OnceFunc"}, "sync/atomic": {"Bool", "Int64", "Pointer"}}
 )
 
 // with returns a list of imports extended by some more.

@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"go/types"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -25,8 +26,9 @@ type channelFlow struct {
 	bodies  map[types.Object]*ast.BlockStmt
 }
 
-// checkLocks reports what imitates a mutex: a semaphore of size one, and a channel with one slot that a goroutine
-// empties and then fills, or fills with a token and then empties. Either half may be in a callee.
+// checkLocks reports what imitates a mutex: a semaphore of size one, a test-and-set of an atomic flag or integer, and a
+// channel with one slot that a goroutine empties and then fills, or fills with a token and then empties. Either half
+// may be in a callee.
 //
 // Replacing an unread message is not locking, because it waits for nobody. Trying to get a token is.
 func checkLocks(packages []sourcePackage) []finding {
@@ -40,6 +42,10 @@ func checkLocks(packages []sourcePackage) []finding {
 	var found []finding
 	for _, p := range packages {
 		for n := range p.nodes() {
+			if flow.isTestAndSet(n) {
+				found = append(found, p.finding(n.Pos(), "lock", "a test-and-set is a lock; give its state to one goroutine"))
+			}
+
 			var uses []channelUse
 			switch x := n.(type) {
 			case *ast.FuncDecl:
@@ -61,6 +67,51 @@ func checkLocks(packages []sourcePackage) []finding {
 		}
 	}
 	return sortFindings(found)
+}
+
+// isTestAndSet reports whether a syntax node claims an atomic.Bool or atomic.Int64, and learns whether it was free.
+// Raising a maximum, draining a counter and noticing that a published value has changed claim nothing.
+func (flow channelFlow) isTestAndSet(n ast.Node) bool {
+	switch x := n.(type) {
+	case *ast.CallExpr:
+		switch flow.atomicMethod(x) {
+		case "Bool.CompareAndSwap", "Int64.And", "Int64.Or":
+			return true
+		case "Int64.CompareAndSwap":
+			return slices.ContainsFunc(x.Args, func(e ast.Expr) bool { return flow.constant(e) != "" })
+		case "Bool.Swap", "Int64.Swap":
+			return !slices.Contains([]string{"", "0", "false"}, flow.constant(x.Args[len(x.Args)-1]))
+		}
+	case *ast.BinaryExpr: // a semaphore of size one
+		isComparison := x.Op.Precedence() == token.EQL.Precedence()
+		return isComparison && (flow.isIncrement(x.X) && flow.constant(x.Y) == "1" ||
+			flow.isIncrement(x.Y) && flow.constant(x.X) == "1")
+	}
+	return false
+}
+
+// isIncrement reports whether an expression adds 1 to an atomic.Int64.
+func (flow channelFlow) isIncrement(e ast.Expr) bool {
+	call, ok := ast.Unparen(e).(*ast.CallExpr)
+	return ok && flow.atomicMethod(call) == "Int64.Add" && flow.constant(call.Args[len(call.Args)-1]) == "1"
+}
+
+// atomicMethod returns the method of sync/atomic that a call names, such as "Bool.Swap", or "".
+func (flow channelFlow) atomicMethod(call *ast.CallExpr) string {
+	if f, ok := flow.named(call).(*types.Func); ok && len(call.Args) > 0 {
+		if name, isAtomic := strings.CutPrefix(f.FullName(), "(*sync/atomic."); isAtomic {
+			return strings.Replace(name, ")", "", 1)
+		}
+	}
+	return ""
+}
+
+// constant returns the value of a constant expression, or "" for any other.
+func (flow channelFlow) constant(e ast.Expr) string {
+	if value := flow.info.Types[e].Value; value != nil {
+		return value.String()
+	}
+	return ""
 }
 
 // acquires reports whether uses[i] takes a channel's content or slot, which the channel's next use gives back.
@@ -268,6 +319,44 @@ func NewWeighted(int64) {}
 	} {
 		l := newLoader(nil)
 		p := l.typeCheck(t, "node", l.parse(t, "snippet.go", prelude+"func use(h hub) { "+c.body+" }"))
+		if got := checkLocks([]sourcePackage{p}); len(got) != c.want {
+			t.Errorf("%s: got %v, want %d findings", c.name, got, c.want)
+		}
+	}
+}
+
+func TestAtomicLocksAreFound(t *testing.T) {
+	const prelude = `package main
+import "sync/atomic"
+const free, held = 0, 1
+type guard struct { atomic.Bool }
+`
+	listed, _ := listPackages(t, ".", "sync/atomic")
+	for _, c := range []struct {
+		name, body string
+		want       int
+	}{
+		{"a try-lock", `if b.CompareAndSwap(false, true) { defer b.Store(false) }`, 1},
+		{"a spin lock", `for !b.CompareAndSwap(false, true) { }; b.Store(false)`, 1},
+		{"a swap", `if !b.Swap(true) { b.Store(false) }`, 1},
+		{"an embedded flag", `var g guard; g.CompareAndSwap(false, true)`, 1},
+		{"named states", `if n.CompareAndSwap(free, held) { n.Store(free) }`, 1},
+		{"an owner", `if n.CompareAndSwap(free, v) { n.Store(free) }`, 1},
+		{"a swapped integer", `if n.Swap(held) == free { n.Store(free) }`, 1},
+		{"a bit", `if n.Or(held)&held == 0 { n.Store(free) }`, 1},
+		{"the first to count", `if n.Add(1) == 1 { println() }; n.Add(-1)`, 1},
+		{"the second to count", `defer n.Add(-1); if 1 < n.Add(1) { return }`, 1},
+
+		{"a published flag", `b.Store(true); println(b.Load()); b.Store(false)`, 0},
+		{"a change", `if b.Swap(v > 0) != (v > 0) { println() }`, 0},
+		{"a consumed flag", `if b.Swap(false) { println() }`, 0},
+		{"a counter", `println(n.Add(1) - 1, n.Swap(0))`, 0},
+		{"a larger semaphore", `defer n.Add(-1); if n.Add(1) > 8 { return }`, 0},
+		{"a maximum", `for old := n.Load(); old < v; old = n.Load() { n.CompareAndSwap(old, v) }`, 0},
+	} {
+		l := newLoader(listed)
+		source := prelude + "func use(b *atomic.Bool, n *atomic.Int64, v int64) { " + c.body + " }"
+		p := l.typeCheck(t, "node", l.parse(t, "snippet.go", source))
 		if got := checkLocks([]sourcePackage{p}); len(got) != c.want {
 			t.Errorf("%s: got %v, want %d findings", c.name, got, c.want)
 		}

@@ -189,7 +189,7 @@ func populate(d *drill) error {
 		d.ledger.before = residents
 	}
 	for s := range shards {
-		d.ledger.acknowledged[s].Store(new(d.ledger.before))
+		d.ledger.acknowledged[s].Store(int64(d.ledger.before))
 		var all []workload.User
 		for n := range d.ledger.before {
 			all = append(all, nthUser(s, n))

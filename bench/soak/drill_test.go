@@ -64,9 +64,9 @@ func TestNeedlessLossesAreFound(t *testing.T) {
 	} {
 		l := &ledger{before: 7, copies: map[string][shards]int{"db-1": {c.intact}}, announced: map[int]int{}}
 		for s := range shards {
-			l.acknowledged[s].Store(new(0))
+			l.acknowledged[s].Store(0)
 		}
-		l.acknowledged[0].Store(new(9))
+		l.acknowledged[0].Store(9)
 		announce(l, c.dryRun)
 
 		if lost, err := judge(l, left, c.keepAll); lost != 4 || !strings.Contains(fmt.Sprint(err), c.want) {

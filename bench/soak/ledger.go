@@ -31,7 +31,7 @@ const (
 // number says which of them a copy has.
 type ledger struct {
 	before       int // users in each shard before the faults
-	acknowledged [shards]atomic.Pointer[int]
+	acknowledged [shards]atomic.Int64
 	copies       map[string][shards]int // what has been seen on each node since its disk was last ruined
 	snapshot     [shards]int            // what had been seen on a node when its snapshot was taken
 	announced    map[int]int            // by shard, the users that the latest dry run promised to keep
@@ -68,8 +68,8 @@ func createUsers(d *drill, batch ...workload.User) error {
 // keepWriting creates users in shard s until ctx ends.
 func keepWriting(ctx context.Context, d *drill, s int) {
 	for pause(ctx, writePause) {
-		if n := *d.ledger.acknowledged[s].Load(); createUsers(d, nthUser(s, n)) == nil {
-			d.ledger.acknowledged[s].Store(new(n + 1))
+		if n := int(d.ledger.acknowledged[s].Load()); createUsers(d, nthUser(s, n)) == nil {
+			d.ledger.acknowledged[s].Store(int64(n + 1))
 		}
 	}
 }
@@ -95,7 +95,7 @@ func takeCensus(d *drill) {
 		}
 		for _, r := range replicas {
 			seen[r.Shard] = before[r.Shard]
-			n := min(r.Users, *d.ledger.acknowledged[r.Shard].Load())
+			n := min(r.Users, int(d.ledger.acknowledged[r.Shard].Load()))
 			if n <= seen[r.Shard] || r.LSN == 0 { // an incomplete snapshot has no LSN
 				continue
 			}
@@ -143,7 +143,7 @@ func mustKeepAll(s story) bool {
 // judge compares the users that are left with the ledger, and returns how many acknowledged ones are lost.
 func judge(l *ledger, left users, keepAll bool) (lost int, err error) {
 	for s := range shards {
-		acknowledged, kept := *l.acknowledged[s].Load(), 0
+		acknowledged, kept := int(l.acknowledged[s].Load()), 0
 		for n := range acknowledged {
 			if want := nthUser(s, n); left[want.ID] == want {
 				kept++

@@ -36,12 +36,12 @@ func awaitInSync(d *drill, next step) error {
 func awaitStale(d *drill, next step) error {
 	var goals [shards]int
 	for s := range goals {
-		goals[s] = *d.ledger.acknowledged[s].Load() + int(staleAfter/writePause) + 2
+		goals[s] = int(d.ledger.acknowledged[s].Load()) + int(staleAfter/writePause) + 2
 	}
 
 	return await(d.scene, next.Kind, func() error {
 		for s, goal := range goals {
-			if *d.ledger.acknowledged[s].Load() < goal {
+			if int(d.ledger.acknowledged[s].Load()) < goal {
 				return fmt.Errorf("shard %d takes no writes", s)
 			}
 		}

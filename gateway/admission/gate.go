@@ -45,10 +45,10 @@ type Config struct {
 type Gate struct {
 	LateAt atomic.Pointer[delays.Log] // when applications' reads or writes ended late
 
-	intake    *Intake              // may be nil
-	inbox     chan message         // to runGate
-	busy      atomic.Pointer[bool] // for router.Gate.IsBusy; runGate publishes it, so that the router need not wait
-	laneNodes int                  // how many nodes have their own queues; see minLaneNodes
+	intake    *Intake      // may be nil
+	inbox     chan message // to runGate
+	busy      atomic.Bool  // for router.Gate.IsBusy; runGate publishes it, so that the router need not wait
+	laneNodes int          // how many nodes have their own queues; see minLaneNodes
 	metrics   gateMetrics
 }
 
@@ -61,7 +61,6 @@ func NewGate(c Config, m metrics.Metrics) *Gate {
 		laneNodes: max(c.Nodes, minLaneNodes),
 		metrics:   newGateMetrics(m),
 	}
-	g.busy.Store(new(false))
 	g.LateAt.Store(&delays.Log{})
 	go runGate(g, admit.Limits{
 		Nodes:    g.laneNodes,
@@ -208,7 +207,7 @@ func AllowRetry(g *Gate) bool {
 // ForRouter returns the functions with which a router consults the gate.
 func ForRouter(g *Gate) router.Gate {
 	return router.Gate{
-		IsBusy:     func() bool { return *g.busy.Load() },
+		IsBusy:     func() bool { return g.busy.Load() },
 		AllowRetry: func() bool { return AllowRetry(g) },
 	}
 }

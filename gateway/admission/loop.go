@@ -125,8 +125,8 @@ func runGate(g *Gate, limits admit.Limits) {
 			m.snapshot <- s.gate
 		}
 
-		if busy := s.gate.InFlight >= router.BusyFrom; busy != *g.busy.Load() {
-			g.busy.Store(new(busy))
+		if busy := s.gate.InFlight >= router.BusyFrom; busy != g.busy.Load() {
+			g.busy.Store(busy)
 		}
 	}
 }

@@ -24,7 +24,7 @@ type framing struct {
 	hasLength, hasEncoding bool   // since the last empty line
 
 	// Each is set for good. net/http also reads while a handler runs.
-	sawEncoding, sawBoth atomic.Pointer[struct{}]
+	sawEncoding, sawBoth atomic.Bool
 }
 
 // framedConn notes the framing headers that are read from it.
@@ -54,13 +54,13 @@ func endLine(f *framing) {
 		f.hasLength, f.hasEncoding = false, false
 	case bytes.EqualFold(f.line, []byte(encodingName)):
 		f.hasEncoding = true
-		f.sawEncoding.Store(&struct{}{})
+		f.sawEncoding.Store(true)
 	case bytes.EqualFold(f.line[:min(len(f.line), len(lengthName))], []byte(lengthName)):
 		f.hasLength = true
 	}
 
 	if f.hasLength && f.hasEncoding {
-		f.sawBoth.Store(&struct{}{})
+		f.sawBoth.Store(true)
 	}
 	f.line = f.line[:0]
 }
@@ -69,8 +69,8 @@ func endLine(f *framing) {
 func closeAfterAmbiguousBody(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if conn, isHTTP1 := r.Context().Value(connKey{}).(problemConn); isHTTP1 {
-			hasBoth := r.TransferEncoding != nil && conn.framing.sawBoth.Load() != nil
-			isTooOld := !r.ProtoAtLeast(1, 1) && conn.framing.sawEncoding.Load() != nil
+			hasBoth := r.TransferEncoding != nil && conn.framing.sawBoth.Load()
+			isTooOld := !r.ProtoAtLeast(1, 1) && conn.framing.sawEncoding.Load()
 			if hasBoth || isTooOld {
 				MarkLast(w.Header())
 			}

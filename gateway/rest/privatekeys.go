@@ -60,9 +60,9 @@ func changePrivate(service *Service, c *call) response {
 	// Adding a key again needs no wait if this gateway has confirmed the current list. That the key is listed is not
 	// enough, because the request that added it may have failed to confirm it.
 	relisted := c.req.Method == http.MethodPut && !result.Changed && slices.Contains(survey.Latest.Keys, c.pathID)
-	fenced := service.fenced.Load()
-	if relisted && fenced != nil && *fenced == survey.Latest.Revision {
-		service.fenced.Store(&result.Revision)
+	fenced := uint64(service.fenced.Load())
+	if relisted && fenced != 0 && fenced == survey.Latest.Revision {
+		service.fenced.Store(int64(result.Revision))
 		return jsonResponse(api.PrivateKeys{Keys: survey.Latest.Keys})
 	}
 
@@ -81,7 +81,7 @@ func changePrivate(service *Service, c *call) response {
 		switch {
 		case len(waiting) == 0:
 			time.Sleep(leaseWait)
-			service.fenced.Store(&result.Revision)
+			service.fenced.Store(int64(result.Revision))
 			return jsonResponse(api.PrivateKeys{Keys: survey.Latest.Keys})
 		case time.Now().After(deadline):
 			return problem(api.CodeUncertain, "the change is recorded, but not confirmed by "+strings.Join(waiting, ", ")+

@@ -54,7 +54,7 @@ func handleNodes(wiring *bus.Wiring, _ []string) any {
 // so in that case it is derived from this node's settings. In a copy of a cluster, the settings also replace the
 // addresses that were inherited from the original, so the copy's first change replaces them all at once (rule R103).
 func withTopology(wiring *bus.Wiring, state views.State) views.State {
-	state.Topology.Roster = shard.Disinherit(state.Topology.Roster, *wiring.Membership.OwnSince.Load(), wiring.Configured)
+	state.Topology.Roster = shard.Disinherit(state.Topology.Roster, bus.OwnSince(&wiring.Membership), wiring.Configured)
 	if state.Topology.Revision == 0 {
 		zones := state.Topology.Zones
 		state.Topology = shard.FoundingTopology(wiring.Layout, wiring.Founders)

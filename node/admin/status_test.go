@@ -98,7 +98,7 @@ func startWithEverySection(t *testing.T, w *bus.Wiring) {
 	start(w, bus.ViewsReport{State: state, Learnt: true, Lead: shard.PlaceholderMember(1, 4), Term: 3}, 1)
 
 	link := bus.NewLink()
-	link.SmallSegments.Store(new(true))
+	link.SmallSegments.Store(true)
 	w.Links[1].Store(link)
 }
 

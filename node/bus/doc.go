@@ -14,6 +14,8 @@
 //	Latest[T]           the loop reads what another publishes
 //	*atomic.Pointer[T]  the loop publishes
 //
+// Integers and flags use [LatestInt] and [LatestBool] for reading, and *atomic.Int64 and *atomic.Bool for publishing.
+//
 // The whole [Wiring] goes only to code that deals with most loops: start-up and the handover before a stop, accepted
 // connections, whose requests may be for any loop, and the status report, including healing, which surveys it.
 //

@@ -8,7 +8,7 @@ import (
 // Reclaimable tells Room what the pruning loop would give up: Storage.Aside and Storage.OptionalWAL.
 type Reclaimable struct {
 	aside       Latest[[]store.AsideCopy]
-	optionalWAL Latest[uint64]
+	optionalWAL LatestInt[uint64]
 }
 
 // Room returns how many more bytes a witness's suffixes or a staged snapshot may take; see space.Room. Whatever is
@@ -26,5 +26,5 @@ func RoomOf(reclaimable Reclaimable, free, total uint64) int64 {
 		}
 	}
 
-	return space.Room(free+*reclaimable.optionalWAL.Load(), total)
+	return space.Room(free+reclaimable.optionalWAL.Load(), total)
 }

@@ -25,13 +25,13 @@ type WatchHub struct {
 	Joins     chan Watcher
 	Slots     chan struct{} // a semaphore for MaxWatchers: holds one element per subscriber
 	// WantsWrites is whether any subscriber watches writes. If none does, no write events are built.
-	WantsWrites *atomic.Pointer[bool]
+	WantsWrites *atomic.Bool
 }
 
 // newWatchHub returns a hub without subscribers. Start RunWatch to serve it.
 func newWatchHub() WatchHub {
 	return WatchHub{Published: make(chan []WatchEvent, 1<<10), Joins: make(chan Watcher),
-		Slots: make(chan struct{}, MaxWatchers), WantsWrites: published(new(false))}
+		Slots: make(chan struct{}, MaxWatchers), WantsWrites: &atomic.Bool{}}
 }
 
 // WatchEvent is a line for WATCH, with the shard and user that subscribers filter on.
@@ -80,8 +80,8 @@ func Publish(to chan<- []WatchEvent, events ...WatchEvent) { to <- events }
 
 // PublishWrites publishes an event for each write that fx, a replica.Persist effect, stores. It does nothing for other
 // effects, or if no subscriber wants writes.
-func PublishWrites(to chan<- []WatchEvent, wanted Latest[bool], s int, fx *replica.Effect) {
-	if fx.Kind != replica.Persist || !*wanted.Load() {
+func PublishWrites(to chan<- []WatchEvent, wanted LatestBool, s int, fx *replica.Effect) {
+	if fx.Kind != replica.Persist || !wanted.Load() {
 		return
 	}
 
@@ -113,7 +113,7 @@ func RunWatch(hub *WatchHub) {
 				subscribers = append(subscribers, sub)
 			}
 
-			hub.WantsWrites.Store(new(slices.ContainsFunc(subscribers, func(w Watcher) bool { return w.Writes })))
+			hub.WantsWrites.Store(slices.ContainsFunc(subscribers, func(w Watcher) bool { return w.Writes }))
 			if !sub.Cancel { // only now is every later write reported
 				Offer[any](sub.Lines, WatchHeader{At: time.Now(), Event: "watching"})
 			}

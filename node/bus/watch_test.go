@@ -49,7 +49,7 @@ func TestWritesAreWantedWhileSomebodyWatchesThem(t *testing.T) {
 		lines := make(chan any, 1)
 		hub.Joins <- Watcher{Writes: writes, Lines: lines}
 		<-lines
-		if got := *hub.WantsWrites.Load(); got != want {
+		if got := hub.WantsWrites.Load(); got != want {
 			t.Errorf("writes are wanted: %v, want %v", got, want)
 		}
 		return lines

@@ -23,7 +23,7 @@ func RunClockSaves(node *bus.Node) {
 		}
 		if err == nil {
 			now := host.Clock()
-			reading := shard.SavedClock{Reading: now + *node.Ahead.Load(), Uptime: now, Wall: time.Now().UnixNano()}
+			reading := shard.SavedClock{Reading: now + node.Ahead.Load(), Uptime: now, Wall: time.Now().UnixNano()}
 			err = store.SaveClock(file, reading)
 		}
 

@@ -91,7 +91,7 @@ func TestAShortageFlushesTheSegmentsThatCouldYield(t *testing.T) {
 	old := []bus.Segment{{Last: 1, Bytes: 7, ClosedAt: -space.KeepLogFor}}
 
 	publishOptional(WirePruning(w), old, 0, 0)
-	if got := *w.OptionalWAL.Load(); got != 7 || len(w.FlushWanted) > 0 {
+	if got := w.OptionalWAL.Load(); got != 7 || len(w.FlushWanted) > 0 {
 		t.Fatalf("with room: got %d optional bytes and %d requests to flush, want 7 and 0", got, len(w.FlushWanted))
 	}
 

@@ -48,7 +48,7 @@ func mustEndEarly(w *walLoop, work *walWork) bool {
 
 	case work.tick:
 		current := wal.StateOf(w.log)
-		oversized := space.LogIsOversized(work.began-w.userWroteAt, current.Bytes+*w.wiring.SurplusWAL.Load())
+		oversized := space.LogIsOversized(work.began-w.userWroteAt, current.Bytes+w.wiring.SurplusWAL.Load())
 		return isSealed(w.sealing) || (oversized && space.EndsSegmentEarly(work.began-w.rotatedAt, current.Outdated))
 
 	default:

@@ -167,19 +167,18 @@ func watchOpening(wiring *bus.Wiring, peer int, slot shard.Slot, done <-chan str
 			status, _ = bus.QueryPeer(wiring, slot) // a peer that does not respond is not opening
 		}
 		isStuck := status.Cause != ""
-		wiring.Replaying[peer].Store(new(status.Opening && !isStuck))
+		wiring.Replaying[peer].Store(status.Opening && !isStuck)
 	}
 }
 
 // contactWith returns the signs of life of a peer.
 func contactWith(peers *bus.Peers, peer int, now int64) lease.Contact {
 	calledAt := peers.CalledAt[peer].Load()
-	opening := peers.Replaying[peer].Load()
 
 	return lease.Contact{
 		Connected: bus.Connected(peers.Links, peer),
-		Calls:     calledAt != nil && now-*calledAt < int64(unreachableAfter),
-		Opening:   opening != nil && *opening,
+		Calls:     calledAt != 0 && now-calledAt < int64(unreachableAfter),
+		Opening:   peers.Replaying[peer].Load(),
 	}
 }
 

@@ -61,7 +61,7 @@ func TestOnlyATrustedDataConnectionHasFullSegments(t *testing.T) {
 		{purpose: "control", cause: io.EOF, small: true},
 	} {
 		e := echoingPeer(t, c.purpose)
-		e.link.SmallSegments.Store(&c.drops)
+		e.link.SmallSegments.Store(c.drops)
 		noteTimeout(e, c.cause)
 
 		connect(e)
@@ -74,12 +74,12 @@ func TestOnlyATrustedDataConnectionHasFullSegments(t *testing.T) {
 
 func TestSmallSegmentsEndOnceLargePacketsPass(t *testing.T) {
 	e := echoingPeer(t, "data")
-	e.link.SmallSegments.Store(new(true))
+	e.link.SmallSegments.Store(true)
 	connect(e)
 
 	err := sendData(*e)
 	closeConn(e, err)
-	if !errors.Is(err, peer.ErrLargePacketsPass) || *e.link.SmallSegments.Load() {
-		t.Errorf("got %v, and a report: %v", err, *e.link.SmallSegments.Load())
+	if !errors.Is(err, peer.ErrLargePacketsPass) || e.link.SmallSegments.Load() {
+		t.Errorf("got %v, and a report: %v", err, e.link.SmallSegments.Load())
 	}
 }

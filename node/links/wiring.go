@@ -21,8 +21,8 @@ type Wiring struct {
 
 	Lag      bus.Latest[lag.Lag]
 	Private  *atomic.Pointer[shard.Private]
-	Ahead    *atomic.Pointer[int64]
-	CalledAt *atomic.Pointer[int64]
+	Ahead    *atomic.Int64
+	CalledAt *atomic.Int64
 }
 
 // Wire selects a Wiring from the node's wiring.

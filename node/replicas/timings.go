@@ -29,7 +29,7 @@ type writeTimings struct {
 // recordTimings records the progress of a leader's writes, and must be called before the event is passed to
 // replica.Step. If the oldest pending write was slow, it logs how long each stage took. Later pending writes are not
 // logged, because they waited for the same cause.
-func recordTimings(log *slog.Logger, slow bus.Latest[time.Duration], r *Replica, e *replica.Event, now int64) {
+func recordTimings(log *slog.Logger, slow bus.LatestInt[time.Duration], r *Replica, e *replica.Event, now int64) {
 	t := r.timings
 	state := &r.state
 
@@ -62,7 +62,7 @@ func recordTimings(log *slog.Logger, slow bus.Latest[time.Duration], r *Replica,
 		slot := oldest.LSN % replica.MaxPending
 		sequenced := t.sequencedAt[slot]
 		took := time.Duration(now - sequenced)
-		if now-t.loggedAt < slowLogInterval || took < *slow.Load() {
+		if now-t.loggedAt < slowLogInterval || took < slow.Load() {
 			return
 		}
 

@@ -17,10 +17,10 @@ import (
 )
 
 // slowAfter returns a fixed --slow-request.
-func slowAfter(threshold time.Duration) bus.Latest[time.Duration] {
-	var setting atomic.Pointer[time.Duration]
-	setting.Store(&threshold)
-	return bus.ReadOnly(&setting)
+func slowAfter(threshold time.Duration) bus.LatestInt[time.Duration] {
+	var setting atomic.Int64
+	setting.Store(int64(threshold))
+	return bus.ReadOnlyInt[time.Duration](&setting)
 }
 
 // A write that was stored late is logged once, with the time that the backup and the disk took.

@@ -45,7 +45,7 @@ func runWave(wiring *Wiring, jobs []unique.Job, began int64) ([]unique.Next, err
 			pause = max(pause, next[taken].Pause)
 			for _, r := range next[taken].Requests {
 				requests = append(requests, &replica.Event{Kind: replica.WriteAsked, Shard: r.Shard, Change: r.Change,
-					Deadline: deadline + *wiring.Ahead.Load()})
+					Deadline: deadline + wiring.Ahead.Load()})
 			}
 		}
 		if len(requests) == 0 {

@@ -81,7 +81,7 @@ func serveFrames(c client, hello *wire.Message) {
 
 		rejection := validateFrame(&wiring.Node, &wiring.Replicas, conn, m)
 		if rejection == nil && (m.Kind == wire.Get || m.Kind == wire.Write) {
-			clock := r.receivedAt + *wiring.Ahead.Load() - conn.ClockBase
+			clock := r.receivedAt + wiring.Ahead.Load() - conn.ClockBase
 			firstErr := cmp.Or(checkUserID(m), checkWrite(conn, m), checkAttributes(m), checkUnique(m),
 				checkShard(wiring.Layout, conn, m), checkDirect(conn, m, clock), checkEdits(m))
 			if firstErr == nil { // unlike the checks above, this one relies on the others
@@ -104,7 +104,7 @@ func serveFrames(c client, hello *wire.Message) {
 		case m.Kind == wire.Ping:
 			bus.Deliver(conn, bus.Responses{Message: answerPing(wiring, conn, m)})
 		case m.Kind == wire.Count && len(m.Set) == 0: // it is only a survey
-			response := &wire.Message{Kind: wire.Counts, ID: m.ID, Survey: *wiring.Settled.Load()}
+			response := &wire.Message{Kind: wire.Counts, ID: m.ID, Survey: wiring.Settled.Load()}
 			bus.Deliver(conn, bus.Responses{Message: response})
 		case m.Kind == wire.Echo:
 			bus.Deliver(conn, bus.Responses{Frames: decoder.AppendFrame(nil, m)})
@@ -230,7 +230,7 @@ func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greetin
 
 	var clockBase int64
 	if codec.Version() < capability.ClusterClock {
-		clockBase = *node.Ahead.Load()
+		clockBase = node.Ahead.Load()
 	}
 
 	return &bus.Conn{

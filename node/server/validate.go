@@ -26,7 +26,7 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, conn *bus.Conn, m *wi
 		return bus.ErrorFrame(m.ID, wire.NotHere, fmt.Sprintf("%s holds no replica of shard %d", node.Config.Name, s))
 	}
 	isCount := m.Kind == wire.Count || m.Kind == wire.CountBy
-	if isCount && m.Survey != 0 && !shard.Vouches(*node.Settled.Load(), m.Survey) { // rule R119
+	if isCount && m.Survey != 0 && !shard.Vouches(node.Settled.Load(), m.Survey) { // rule R119
 		return bus.ErrorFrame(m.ID, wire.Outdated, "the roles of some shard are changing")
 	}
 

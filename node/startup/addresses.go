@@ -29,7 +29,7 @@ func recallOwnSince(wiring *bus.Wiring) uint64 {
 
 // SaveOwnSince saves bus.Membership.OwnSince, unless the store has it already.
 func SaveOwnSince(wiring *bus.Wiring) error {
-	since := *wiring.Membership.OwnSince.Load()
+	since := bus.OwnSince(&wiring.Membership)
 	if since >= recallOwnSince(wiring) {
 		return nil
 	}

@@ -26,7 +26,7 @@ func Peers(wiring *bus.Wiring) (peers []textapi.Peer) {
 		peer := describePeer(&session, now)
 		peer.Node = bus.NodeName(&wiring.Node, node)
 		if link := wiring.Links[node].Load(); link != nil {
-			peer.DropsLargePackets = *link.SmallSegments.Load()
+			peer.DropsLargePackets = link.SmallSegments.Load()
 		}
 		peers = append(peers, peer)
 	}

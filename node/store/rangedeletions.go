@@ -8,15 +8,15 @@ import (
 
 // rangeDeletions marks the column families that may have a range deletion, by their ids. Only their scans need a second
 // iterator. Ids that share an element are marked together, which costs nothing but speed.
-type rangeDeletions [4096]atomic.Pointer[struct{}]
+type rangeDeletions [4096]atomic.Bool
 
 func mayHaveRangeDeletions(db DB, family uint32) bool {
-	return db.ranges[int(family)%len(db.ranges)].Load() != nil
+	return db.ranges[int(family)%len(db.ranges)].Load()
 }
 
 // noteRangeDeletion must be called before a range deletion is written to a column family.
 func noteRangeDeletion(db DB, family uint32) {
-	db.ranges[int(family)%len(db.ranges)].Store(&struct{}{})
+	db.ranges[int(family)%len(db.ranges)].Store(true)
 }
 
 // NoteRangeDeletions must be called before a batch is written.

@@ -60,15 +60,15 @@ func TestOnlyRepeatedEvidenceNamesAPath(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var log bytes.Buffer
-			p := Path{Dial: scriptedDial(c.small, c.full), DropsLarge: &atomic.Pointer[bool]{},
+			p := Path{Dial: scriptedDial(c.small, c.full), DropsLarge: &atomic.Bool{},
 				Log: slog.New(slog.NewTextHandler(&log, nil))}
-			p.DropsLarge.Store(&c.before)
+			p.DropsLarge.Store(c.before)
 			pass, ended := make(chan struct{}), make(chan struct{})
 			time.AfterFunc(time.Minute, func() { close(ended) })
 
 			WatchPath(p, Conn{Codec: wire.NewCodec()}, pass, ended)
 
-			if drops := *p.DropsLarge.Load(); drops != c.after || host.IsClosed(pass) != c.passes {
+			if drops := p.DropsLarge.Load(); drops != c.after || host.IsClosed(pass) != c.passes {
 				t.Errorf("%s: got named %v and replaced %v", c.name, drops, host.IsClosed(pass))
 			}
 			if lines := strings.Count(log.String(), "\n"); lines > 1 || (lines == 1) != (c.before != c.after) {
