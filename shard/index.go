@@ -25,22 +25,6 @@ var IndexNames = [NumIndexes]string{"email", "group"}
 // ErrIndexName means that no index has the given name.
 var ErrIndexName = errors.New("unknown index")
 
-// ParseIndex returns the index with the given name, or an ErrIndexName.
-func ParseIndex(name string) (Index, error) {
-	i := slices.Index(IndexNames[:], name)
-	if i < 0 {
-		return 0, fmt.Errorf("%w %q: expected %s", ErrIndexName, name, strings.Join(IndexNames[:], " or "))
-	}
-
-	return Index(i), nil
-}
-
-// CheckIndex returns an ErrIndexName unless an index has the given name.
-func CheckIndex(name string) error {
-	_, err := ParseIndex(name)
-	return err
-}
-
 // IndexSet has one bit for each index.
 type IndexSet uint8
 

@@ -29,7 +29,7 @@ func TestWhichIntentsSupersede(t *testing.T) {
 		{DrainNode, "d", false, false},
 	} {
 		in := Redirect(&running, Intent{Kind: c.kind, Leaving: c.leaving, Name: "e", Address: "d:1"}, []bool{3: c.joinerUp})
-		if err := CheckIntent(&running, in); (err == nil) != c.want || c.want && in.Leaving != "d" {
+		if err := checkIntent(&running, in); (err == nil) != c.want || c.want && in.Leaving != "d" {
 			t.Errorf("%+v: got %+v, %v", c, in, err)
 		}
 	}

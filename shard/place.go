@@ -78,8 +78,3 @@ func InitialView(l Layout, s int) View {
 
 	return View{Epoch: InitialEpoch, Leader: first, Backup: second, InSync: true}
 }
-
-// PreferredLeader is PreferredLeaders for one shard of a cluster whose nodes have never changed.
-func PreferredLeader(l Layout, views []View, s int) int {
-	return PreferredLeaders(l, &Topology{}, views)[s]
-}

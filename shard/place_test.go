@@ -54,7 +54,7 @@ func TestLossIsSharedByTwoNodes(t *testing.T) {
 		wantInitialLeaders := func(when string) {
 			t.Helper()
 			for s := range views {
-				if got, want := PreferredLeader(l, views, s), initial[s].Leader; got != want {
+				if got, want := PreferredLeaders(l, &Topology{}, views)[s], initial[s].Leader; got != want {
 					t.Errorf("%d nodes, %s: shard %d prefers the leader %d, want %d", nodes, when, s, got, want)
 				}
 			}
@@ -70,7 +70,7 @@ func TestLossIsSharedByTwoNodes(t *testing.T) {
 		leads := make([]int, nodes)
 		for s := range views {
 			if initial[s].Leader != failed {
-				views[s].Leader = PreferredLeader(l, views, s)
+				views[s].Leader = PreferredLeaders(l, &Topology{}, views)[s]
 			}
 			leads[views[s].Leader]++
 		}

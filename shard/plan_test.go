@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/bits"
@@ -47,13 +48,16 @@ func coverSize(t *testing.T, views []View, down []bool, rejected map[[2]int]bool
 	return bits.OnesCount64(used)
 }
 
+// checkIntent makes those of Begin's checks that need only the topology.
+func checkIntent(t *Topology, in Intent) error { return cmp.Or(checkIdle(t, in), checkNodes(t, in)) }
+
 // carryOut plans an operation and makes its moves one by one, as the planner does. It checks the number of moves, how
 // many nodes Cover uses after each move, and the resulting placement.
 func carryOut(t *testing.T, before Topology, in Intent) Topology {
 	t.Helper()
 	shards := len(before.Targets)
 	what := fmt.Sprintf("%d shards on the ring %v, %+v", shards, before.Ring, in)
-	if err := CheckIntent(&before, in); err != nil {
+	if err := checkIntent(&before, in); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
 
@@ -240,7 +244,7 @@ func TestCheckIntent(t *testing.T) {
 		{founded(20, 60), add, "fewer than 16 nodes can grow, and this one has 20"},
 		{founded(MaxNodes, 128), replace("new", "new:1"), "all 64 node numbers"},
 	} {
-		checkRefusal(t, CheckIntent(&c.top, c.in), c.want)
+		checkRefusal(t, checkIntent(&c.top, c.in), c.want)
 	}
 }
 

@@ -41,18 +41,6 @@ var ViewChangeNames = [...]string{
 	Moved:      "moved",
 }
 
-// ChangeNames holds the names of the changes that ChangeOf returns. It omits Moved, because its length is part of a
-// released interface.
-var ChangeNames = [6]string(ViewChangeNames[:Moved])
-
-// ChangeOf classifies the change between two views of shard s, like ChangeToward, in a cluster whose nodes have never
-// changed.
-func ChangeOf(l Layout, s int, before, after View) ViewChange {
-	first, _ := Pair(l, s)
-
-	return ChangeToward(first, before, after)
-}
-
 // ChangeToward classifies the change between two views of a shard. first is the shard's usual leader: the first node of
 // its target pair. If the two views are not consecutive, the result is the net effect of all changes between them.
 func ChangeToward(first int, before, after View) ViewChange {

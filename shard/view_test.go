@@ -2,8 +2,7 @@ package shard
 
 import "testing"
 
-func TestChangeOf(t *testing.T) {
-	l := Layout{Nodes: 3, Shards: 6} // shard 0 belongs to node 0, and is backed by node 1
+func TestChangeToward(t *testing.T) {
 	var (
 		usual        = View{Leader: 0, Backup: 1, InSync: true}
 		usualAlone   = View{Leader: 0, Backup: 1}
@@ -27,7 +26,7 @@ func TestChangeOf(t *testing.T) {
 	} {
 		c.before.Epoch = 1
 		c.after.Epoch = 2 + c.skipped
-		if got := ChangeOf(l, 0, c.before, c.after); got != c.want {
+		if got := ChangeToward(usual.Leader, c.before, c.after); got != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, ViewChangeNames[got], ViewChangeNames[c.want])
 		}
 	}

@@ -96,10 +96,6 @@ func TestCertificateValidation(t *testing.T) {
 	mine := issue(t, ca, nodeID, now, year)
 	serial := leafOf(t, mine).SerialNumber
 	bundle := append(append([]byte(nil), old.Cert...), ca.Cert...)
-	hostOnly, err := Issue(ca, Wanted{Hosts: []string{"a.example", "10.0.0.1"}, Life: year}, now)
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range []struct {
 		what    string
 		shown   Pair
@@ -117,7 +113,6 @@ func TestCertificateValidation(t *testing.T) {
 		{"revoked by a list", mine, now, revocations(t, ca, serial), "it is revoked"},
 		{"another is revoked", mine, now, []byte("0a:0b\n"), ""},
 		{"the same number of another authority", mine, now, revocations(t, old, serial), ""},
-		{"one for hosts", hostOnly, now, nil, "no identity"},
 	} {
 		trust, err := parseTrust(Settings{}, contents{ca: bundle, revoked: c.revoked})
 		if err != nil {
@@ -125,7 +120,8 @@ func TestCertificateValidation(t *testing.T) {
 		}
 
 		chain, _ := parseCertificates(c.shown.Cert)
-		who, err := Judge(trust, chain, c.at)
+		uris, _, err := verifyChain(trust, chain, c.at)
+		who, _ := shard.ReadIdentity(uris)
 		if c.want == "" && (err != nil || who != nodeID) || c.want != "" && (!errors.Is(err, ErrCertificate) ||
 			!strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, %v", c.what, who, err)
@@ -133,6 +129,26 @@ func TestCertificateValidation(t *testing.T) {
 		if c.want != "" && len(chain) > 0 && !strings.Contains(err.Error(), chain[0].SerialNumber.Text(16)) {
 			t.Errorf("%s: the certificate is not named: %v", c.what, err)
 		}
+	}
+}
+
+func TestACertificateForHostsHasNoIdentity(t *testing.T) {
+	now := time.Now()
+	ca := authority(t, now)
+	hostOnly, err := Issue(ca, Wanted{Hosts: []string{"a.example", "10.0.0.1"}, Life: year}, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	trust, err := parseTrust(Settings{}, contents{ca: ca.Cert})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	_, err = parseCredentials(Settings{}, contents{cert: hostOnly.Cert, key: hostOnly.Key}, trust, nodeID)
+	serial := leafOf(t, hostOnly).SerialNumber.Text(16)
+	if !errors.Is(err, ErrCertificate) || !strings.Contains(err.Error(), "no identity") ||
+		!strings.Contains(err.Error(), serial) {
+		t.Errorf("got %v, want a rejection of serial %s for having no identity", err, serial)
 	}
 }
 

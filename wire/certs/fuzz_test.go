@@ -6,12 +6,10 @@ import (
 	"errors"
 	"testing"
 	"time"
-
-	"tandem/shard"
 )
 
-// FuzzJudge verifies that a certificate from an untrusted CA is always rejected, whatever it contains.
-func FuzzJudge(f *testing.F) {
+// FuzzVerifyChain verifies that a certificate from an untrusted CA is always rejected, whatever it contains.
+func FuzzVerifyChain(f *testing.F) {
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	ca, other := authority(f, now), authority(f, now)
 	trust, err := parseTrust(Settings{}, contents{ca: ca.Cert})
@@ -34,8 +32,8 @@ func FuzzJudge(f *testing.F) {
 		if len(chain) > 0 && chain[0].Equal(leafOf(t, ca)) {
 			return
 		}
-		if who, err := Judge(trust, chain, now); !errors.Is(err, ErrCertificate) || who != (shard.Identity{}) {
-			t.Errorf("%v, %v", who, err)
+		if uris, _, err := verifyChain(trust, chain, now); !errors.Is(err, ErrCertificate) || uris != nil {
+			t.Errorf("%v, %v", uris, err)
 		}
 	})
 }

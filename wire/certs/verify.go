@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"math/big"
 	"time"
-
-	"tandem/shard"
 )
 
 // ErrCertificate means that a certificate is missing, invalid, or not valid for its use. Errors that wrap it identify
@@ -24,21 +22,6 @@ type Trust struct {
 // revocationKey returns the key in Trust.Revoked for a serial number of one CA.
 func revocationKey(issuer *x509.Certificate, serial *big.Int) string {
 	return string(issuer.RawSubjectPublicKeyInfo) + serial.Text(16)
-}
-
-// Judge verifies a certificate chain, leaf first, at the given time and returns the leaf's identity. Errors wrap
-// ErrCertificate.
-func Judge(t Trust, chain []*x509.Certificate, now time.Time) (shard.Identity, error) {
-	uris, _, err := verifyChain(t, chain, now)
-	if err != nil {
-		return shard.Identity{}, err
-	}
-
-	identity, err := shard.ReadIdentity(uris)
-	if err != nil {
-		return shard.Identity{}, invalidError{cert: chain[0], cause: err}
-	}
-	return identity, nil
 }
 
 // verifyChain checks that a chain's leaf is within its validity period, issued by a trusted CA and not revoked, and
