@@ -14,6 +14,7 @@ import (
 
 // Failures and missed targets are reported in formats that a CI system displays.
 func TestVerdictsForCI(t *testing.T) {
+	t.Parallel()
 	inject := func(_ *fakeStore, n int, r *http.Request) string {
 		if n > 150 && n%10 == 0 && r.Method == http.MethodGet {
 			return "503"
@@ -56,6 +57,7 @@ func TestVerdictsForCI(t *testing.T) {
 }
 
 func TestJUnitOfAClusterThatDoesNotStart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "junit.xml")
 	_, text := runBench(t, "run", "--cluster", "--bin", standIns(t, "exit 1"), "--out", dir, "--junit", file)

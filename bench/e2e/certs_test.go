@@ -59,6 +59,10 @@ func useUntil(stop <-chan struct{}, c restClient) {
 // TestCertificatesAreReplacedUnderLoad replaces the node, gateway and REST certificates and the CA while clients write
 // and read users over both existing and new connections. No request may fail.
 func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
+	if ranInOwnProcess(t) {
+		return
+	}
+
 	succeed(t, buildAll())
 	dir := filepath.Join(t.TempDir(), "certs")
 	run := func(words ...string) {

@@ -189,6 +189,10 @@ func awaitNoMoreGoroutines(t *testing.T, n int) {
 }
 
 func TestClientCloseEndsEverything(t *testing.T) {
+	if ranInOwnProcess(t) {
+		return
+	}
+
 	nodes := startTest(t, 3)
 	nodes.kill(2) // so that some links are dialing
 	before := len(libraryGoroutines())
@@ -230,6 +234,7 @@ func (c *testCluster) epochs() (sum uint64) {
 	return sum
 }
 
+// It does not run in parallel, because it takes all the CPU time that it can get.
 func TestClientCrowds(t *testing.T) {
 	nodes := startWithoutFailover(t, 3) // the test counts view changes
 	before, total := nodes.epochs(), 0

@@ -61,6 +61,10 @@ func TestClientGuide(t *testing.T) {
 }
 
 func TestClientWithCertificates(t *testing.T) {
+	if ranInOwnProcess(t) {
+		return
+	}
+
 	succeed(t, buildAll())
 	dir := filepath.Join(t.TempDir(), "certs")
 	for _, words := range [][]string{{"certs", "init"}, {"certs", "issue", "client", "billing"}} {

@@ -15,6 +15,10 @@ import (
 )
 
 func TestClustersForApplications(t *testing.T) {
+	if ranInOwnProcess(t) {
+		return
+	}
+
 	succeed(t, buildAll())
 	t.Setenv("PATH", binaries+":"+os.Getenv("PATH"))
 	t.Setenv("TANDEM_CERTS", "/nonexistent")
@@ -59,6 +63,7 @@ func TestFailingApplicationsLeaveNoCluster(t *testing.T) {
 		succeed(t, syscall.Kill(os.Getpid(), syscall.SIGKILL))
 	}
 
+	t.Parallel()
 	succeed(t, buildAll())
 	for indexes, want := range map[string]string{"email": "http://", "height": `"height"`} {
 		dir := t.TempDir()

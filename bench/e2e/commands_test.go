@@ -24,8 +24,17 @@ import (
 // runBench runs the bench binary and returns its exit code and output.
 func runBench(t *testing.T, args ...string) (int, string) {
 	t.Helper()
+	return runBenchWith(t, nil, args...)
+}
+
+// runBenchWith is runBench with further entries in the environment, which the clusters that bench starts inherit.
+func runBenchWith(t *testing.T, env []string, args ...string) (int, string) {
+	t.Helper()
 	succeed(t, buildAll())
-	out, err := exec.Command(filepath.Join(binaries, "bench"), args...).CombinedOutput()
+
+	command := exec.Command(filepath.Join(binaries, "bench"), args...)
+	command.Env = append(os.Environ(), env...)
+	out, err := command.CombinedOutput()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
@@ -37,6 +46,7 @@ func runBench(t *testing.T, args ...string) (int, string) {
 }
 
 func TestProgramsPrintTheirVersion(t *testing.T) {
+	t.Parallel()
 	succeed(t, buildAll())
 	for _, name := range []string{"node", "gateway", "bench"} {
 		out, err := exec.Command(filepath.Join(binaries, name), "--version").Output()

@@ -14,6 +14,7 @@ import (
 
 // When two services are compared, the table and the HTML page show which one is slower.
 func TestTwoServicesSideBySide(t *testing.T) {
+	t.Parallel()
 	const late = 30 * time.Millisecond
 	quick, slow, dir := &fakeStore{}, &fakeStore{wait: func(int) { time.Sleep(late) }}, t.TempDir()
 	code, text := runBench(t, "compare", quick.serve(t), slow.serve(t), "--rate", "100", "--duration", "1s", "--rounds", "2",

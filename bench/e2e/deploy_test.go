@@ -13,6 +13,7 @@ import (
 
 // TestUnits runs systemd-analyze on the units, with their program paths replaced by those of the test binaries.
 func TestUnits(t *testing.T) {
+	t.Parallel()
 	verify, err := exec.LookPath("systemd-analyze")
 	if err != nil {
 		t.Skip("systemd-analyze is not installed")
@@ -52,6 +53,7 @@ func unitSetting(t *testing.T, program, key string) string {
 }
 
 func TestUnitsGiveUpRestarting(t *testing.T) {
+	t.Parallel()
 	for _, program := range []string{"node", "gateway"} {
 		number := func(key string) int {
 			n, err := strconv.Atoi(unitSetting(t, program, key))
@@ -70,6 +72,7 @@ func TestUnitsGiveUpRestarting(t *testing.T) {
 }
 
 func TestUnitsAllowTheExampleAuditLog(t *testing.T) {
+	t.Parallel()
 	want := "audit-log: /var/log/" + unitSetting(t, "gateway", "LogsDirectory") + "/"
 	if !strings.Contains(readManual(t, "deploy/examples/gateway.yaml"), want) {
 		t.Errorf("the example configuration lacks %q", want)

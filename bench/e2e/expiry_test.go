@@ -12,6 +12,10 @@ import (
 )
 
 func TestEveryCertificateWarnsUntilItIsRenewed(t *testing.T) {
+	if ranInOwnProcess(t) {
+		return
+	}
+
 	succeed(t, buildAll())
 	dir := filepath.Join(t.TempDir(), "certs")
 	certs := func(command string) { nodeCommand(t, append(strings.Fields("certs "+command), "--dir", dir), 0) }
@@ -51,6 +55,7 @@ func TestEveryCertificateWarnsUntilItIsRenewed(t *testing.T) {
 }
 
 func TestAnIgnoredTokenFileIsReported(t *testing.T) {
+	t.Parallel()
 	tokens, hash := filepath.Join(t.TempDir(), "tokens"), strings.Repeat("ab", 32)
 	succeed(t, os.WriteFile(tokens, []byte(hash+" read shop"), 0o600))
 	c := startGuarded(t, "TANDEM_TOKENS="+tokens, "TANDEM_OPEN_METRICS=true")

@@ -12,6 +12,7 @@ import (
 // TestOpenPortsNeedConsent starts each server in an empty directory. One that accepts its settings then fails on a
 // missing file, or on an address that this machine does not have.
 func TestOpenPortsNeedConsent(t *testing.T) {
+	t.Parallel()
 	succeed(t, buildAll())
 	const nodes = " --nodes db-0=127.0.0.1:1,db-1=127.0.0.1:2,db-2=127.0.0.1:3"
 	const absent = " --listen 192.0.2.1:7400"

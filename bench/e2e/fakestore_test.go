@@ -156,15 +156,14 @@ func (f *fakeStore) serve(t *testing.T) string {
 	return server.URL
 }
 
-// against runs a short load against a store and returns its report.
+// against runs a short load against a store and returns its report. No response is late, unless change sets a budget.
 func against(t *testing.T, f *fakeStore, change func(*load.Job)) report.Report {
 	t.Helper()
 	baseURL := f.serve(t)
 	// This user is left over from an earlier run.
 	f.users["stranger"], f.order = workload.User{ID: "stranger", Name: "n", Email: "e", Group: 1}, []string{"stranger"}
-	flags := load.Flags{Records: 100, Seed: 3, Connections: 512, KeepAlive: true, Timeout: 3 * time.Second,
-		Budget:   250 * time.Millisecond,
-		MaxStall: time.Hour, Settle: 2 * time.Second, CheckTimeout: 10 * time.Second, Out: t.TempDir(), Quiet: true}
+	flags := load.Flags{Records: 100, Seed: 3, Connections: 512, KeepAlive: true, Timeout: patience, Budget: patience,
+		MaxStall: time.Hour, Settle: patience, CheckTimeout: patience, Out: t.TempDir(), Quiet: true}
 	j := load.NewJob(flags, load.NewWorkload(flags, "crud"), target.Service{URL: baseURL}, 400, time.Second)
 	j.Show, j.Clock = load.ChooseProgress(true, nil), rig.Clock{}
 	if change != nil {
@@ -209,10 +208,12 @@ func checkReports(t *testing.T, r report.Report, dir string) {
 }
 
 func TestARightServerPasses(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"crud", "a", "d", "e", "f"} {
 		t.Run(name, func(t *testing.T) {
 			r := against(t, &fakeStore{}, func(j *load.Job) {
-				j.Duration, j.Budget = 300*time.Millisecond, time.Hour // latency is not under test here
+				j.Duration = 300 * time.Millisecond
+				j.Connections = 8 // after a stall, more would overlap so many writes to one user that the check may time out
 				j.Workload = load.NewWorkload(load.Flags{Records: 50, Seed: 1}, name)
 			})
 			if r.Verdict.Code != check.ExitPass || r.Histories.Users < 50 || r.Histories.Unknown > 0 || r.Budget.Requests < 100 {
@@ -225,6 +226,7 @@ func TestARightServerPasses(t *testing.T) {
 	}
 }
 
+// It does not run in parallel, because it compares latencies with a stall of known length.
 func TestServerStallIsMeasuredInFull(t *testing.T) {
 	begin := make(chan time.Time, 1)
 	f := &fakeStore{}
@@ -239,7 +241,9 @@ func TestServerStallIsMeasuredInFull(t *testing.T) {
 		default:
 		}
 	}
-	r := against(t, f, func(j *load.Job) { j.Connections, j.Duration = 8, 1500*time.Millisecond })
+	r := against(t, f, func(j *load.Job) {
+		j.Connections, j.Duration, j.Budget = 8, 1500*time.Millisecond, 250*time.Millisecond
+	})
 	if r.Verdict.Code != check.ExitBudget {
 		t.Errorf("stall of 1 s: got %+v, want ExitBudget", r.Verdict)
 	}
@@ -261,6 +265,7 @@ func TestServerStallIsMeasuredInFull(t *testing.T) {
 }
 
 func TestWrongAnswersAreFound(t *testing.T) {
+	t.Parallel()
 	every := func(k int, what string, methods ...string) func(*fakeStore, int, *http.Request) string {
 		return func(f *fakeStore, n int, r *http.Request) string {
 			if n > 150 && slices.Contains(methods, r.Method) {
@@ -301,6 +306,7 @@ func TestWrongAnswersAreFound(t *testing.T) {
 // TestUnknownOutcomeIsNotIncorrect checks that a write that got 503 is accepted whether or not it was applied. It
 // counts only against the latency budget.
 func TestUnknownOutcomeIsNotIncorrect(t *testing.T) {
+	t.Parallel()
 	inject := func(f *fakeStore, n int, r *http.Request) string {
 		if f.writes++; r.Method == "GET" || n < 150 || f.writes%4 > 0 {
 			return ""
@@ -316,6 +322,8 @@ func TestUnknownOutcomeIsNotIncorrect(t *testing.T) {
 
 // TestGeneratorLagIsReported gives the load generator a clock that stalls once. The pause must be attributed to the
 // generator, not the server.
+//
+// It does not run in parallel, because real stalls would mix with the planted one.
 func TestGeneratorLagIsReported(t *testing.T) {
 	slept := make(chan int, 1)
 	slept <- 0
@@ -327,7 +335,7 @@ func TestGeneratorLagIsReported(t *testing.T) {
 		}
 		time.Sleep(d)
 	}}
-	r := against(t, &fakeStore{}, func(j *load.Job) { j.Clock = lagging })
+	r := against(t, &fakeStore{}, func(j *load.Job) { j.Clock, j.Budget = lagging, 250*time.Millisecond })
 	if r.Verdict.Code != check.ExitLagged || r.Generator.LongestStall < 400*time.Millisecond ||
 		r.Generator.MaxLag < 300*time.Millisecond {
 		t.Errorf("got %+v and %+v; want ExitLagged, a stall of at least 400 ms and a lag of at least 300 ms",

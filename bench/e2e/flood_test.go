@@ -53,6 +53,8 @@ func (c *testCluster) flood(conns int, stop chan struct{}, responses *atomic.Int
 
 // A node that receives far more requests than it can handle still renews its leases and treats clients fairly: no view
 // changes, and another client is served during the flood.
+//
+// It does not run in parallel, because it takes all the CPU time that it can get.
 func TestFloodOfGetsCausesNoViewChange(t *testing.T) {
 	plan := planTest(t, 3)
 	// The nodes must see no failover that the machine causes, because the test counts view changes.

@@ -13,6 +13,10 @@ import (
 
 // TestThreeNodesHealUnderTLS lets a node die twice. It returns the first time, and is replaced the second time.
 func TestThreeNodesHealUnderTLS(t *testing.T) {
+	if ranInOwnProcess(t) {
+		return
+	}
+
 	plan, certs := planTest(t, 3), filepath.Join(t.TempDir(), "certs")
 	nodeCommand(t, []string{"certs", "init", "--dir", certs, "--nodes", "db-0,db-1,db-2,db-3"}, 0)
 	t.Setenv(dev.CertsVariable, certs)

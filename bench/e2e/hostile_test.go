@@ -166,6 +166,7 @@ func frame(body ...byte) []byte {
 }
 
 func TestHostileClients(t *testing.T) {
+	t.Parallel()
 	c := startTest(t, 3)
 	t.Run("frames", func(t *testing.T) { c.whileServing(t, func() { c.hostileFrames(t) }) })
 	t.Run("noise", func(t *testing.T) { c.whileServing(t, func() { c.noise(t) }) })

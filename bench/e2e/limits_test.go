@@ -38,13 +38,14 @@ func TestOwnFileLimitIsNotBlamedOnTheTarget(t *testing.T) {
 // bench ignores a proxy set in the environment. The target is 0.0.0.0, which reaches this machine. A loopback address
 // would prove nothing, because Go never sends requests for one through a proxy.
 func TestProxyInEnvironmentIsIgnored(t *testing.T) {
+	t.Parallel()
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusBadGateway)
 	}))
 	defer proxy.Close()
 	target := strings.Replace(startSlowServer(t, 0), "127.0.0.1", "0.0.0.0", 1)
-	t.Setenv("HTTP_PROXY", proxy.URL)
-	if code, out := runBench(t, "fill", "--users", "100", "--target", target); code != check.ExitPass {
+	env := []string{"HTTP_PROXY=" + proxy.URL}
+	if code, out := runBenchWith(t, env, "fill", "--users", "100", "--target", target); code != check.ExitPass {
 		t.Errorf("got exit code %d, want the target to be reached directly: %s", code, out)
 	}
 }

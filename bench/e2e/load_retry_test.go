@@ -13,6 +13,7 @@ import (
 // The load phase must create every user, so a failed create is retried. The retry may find that the first attempt was
 // applied.
 func TestFailedCreatesOfTheLoadPhaseAreRetried(t *testing.T) {
+	t.Parallel()
 	creates := 0
 	store := &fakeStore{inject: func(_ *fakeStore, _ int, r *http.Request) string {
 		if r.Method == "POST" {

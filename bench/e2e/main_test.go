@@ -38,6 +38,9 @@ const patience = 60 * time.Second
 // binaries is the directory that TestMain creates for buildAll.
 var binaries string
 
+// binariesVariable is the environment variable in which ranInOwnProcess passes on the built binaries.
+const binariesVariable = "TANDEM_TEST_BINARIES"
+
 // failedLogs holds the ends of failed tests' logs for TestMain to print last. A test's own message thus stays next to
 // its "--- FAIL" line, where excerpts of the output show it.
 var failedLogs = make(chan string, 1000)
@@ -57,6 +60,9 @@ func TestMain(m *testing.M) {
 	if address := os.Getenv(trickleVariable); address != "" {
 		trickleAll(address)
 		return
+	}
+	if binaries = os.Getenv(binariesVariable); binaries != "" {
+		os.Exit(runTests(m))
 	}
 	// If SIGHUP is ignored, as under nohup, catch it instead. Child processes would otherwise inherit the setting and
 	// ignore the signal too.
@@ -82,17 +88,48 @@ func TestMain(m *testing.M) {
 	}
 	binaries = dir
 	_ = flag.Set("test.run", smokeTests) // m.Run parses the command line, which overrides this
-	code := m.Run()
-	for len(failedLogs) > 0 {
-		fmt.Println(<-failedLogs)
-	}
+	code := runTests(m)
 	_ = alive.Close()
 	_ = guard.Wait()
 	os.Exit(code)
 }
 
+// runTests runs the tests, prints failedLogs, and returns the exit code.
+func runTests(m *testing.M) int {
+	code := m.Run()
+	for len(failedLogs) > 0 {
+		fmt.Println(<-failedLogs)
+	}
+	return code
+}
+
+// ranInOwnProcess is t.Parallel for a test that needs a process to itself, to set environment variables or to count
+// goroutines. It runs the test in a child process and returns true, upon which the test must return. In the child it
+// returns false.
+func ranInOwnProcess(t *testing.T) bool {
+	t.Helper()
+	if os.Getenv(binariesVariable) != "" {
+		return false
+	}
+
+	t.Parallel()
+	succeed(t, buildAll())
+	child := exec.Command(os.Args[0], "-test.v", "-test.timeout=10m", "-test.run=^"+t.Name()+"$")
+	child.Env = append(os.Environ(), binariesVariable+"="+binaries)
+	child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	out, err := child.CombinedOutput()
+	if err != nil || !bytes.Contains(out, []byte("--- PASS: "+t.Name()+" ")) {
+		t.Errorf("the test has not passed in its own process (error: %v):\n%s", err, out)
+	}
+	return true
+}
+
 // buildAll builds the binaries, once for all tests.
 var buildAll = sync.OnceValue(func() error {
+	if os.Getenv(binariesVariable) != "" {
+		return nil
+	}
+
 	out, err := exec.Command("go", "build", "-ldflags=-s -w", "-o", binaries, "tandem/node", "tandem/gateway",
 		"tandem/cli/tandem", "tandem/bench").CombinedOutput()
 	if err != nil {

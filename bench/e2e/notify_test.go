@@ -42,6 +42,7 @@ func startAsUnit(t *testing.T, argv []string) string {
 }
 
 func TestStartDoesNotWaitForOtherProcesses(t *testing.T) {
+	t.Parallel()
 	plan := planTest(t, 3)
 	commands := dev.Commands(plan)
 	joiner := []string{commands[0][0], "--name", "db-3", "--listen", plan.Addrs[1], "--data", "data",
@@ -58,6 +59,7 @@ func TestStartDoesNotWaitForOtherProcesses(t *testing.T) {
 }
 
 func TestStartTellsSettingsFromAFailingDisk(t *testing.T) {
+	t.Parallel()
 	if out, err := exec.Command("unshare", "-rm", "true").CombinedOutput(); err != nil {
 		t.Skipf("cannot create a mount namespace: %v: %s", err, out)
 	}

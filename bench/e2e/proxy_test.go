@@ -120,6 +120,7 @@ func documentedProxy(t *testing.T, name string) string {
 }
 
 func TestProxiesDoNotRepeatWrites(t *testing.T) {
+	t.Parallel()
 	var writes atomic.Int64
 	dying := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet {
@@ -147,6 +148,7 @@ func TestProxiesDoNotRepeatWrites(t *testing.T) {
 
 // A gateway stops a write when its client has left, which a proxy must not hide.
 func TestProxiesPassOnAHangUp(t *testing.T) {
+	t.Parallel()
 	for program, file := range map[string]string{"nginx": "nginx.conf", "haproxy": "haproxy.cfg"} {
 		arrived, noticed := make(chan struct{}), make(chan bool, 1)
 		stalled := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -182,6 +184,7 @@ func TestProxiesPassOnAHangUp(t *testing.T) {
 
 // TestProxies runs the documented configurations, and the proxies' defaults with compression.
 func TestProxies(t *testing.T) {
+	t.Parallel()
 	audit := filepath.Join(t.TempDir(), "audit")
 	c := startGuarded(t, "TANDEM_AUDIT_LOG="+audit)
 

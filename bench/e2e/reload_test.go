@@ -14,6 +14,7 @@ import (
 // TestSettingsAreReloaded checks that both programs reload their settings on SIGHUP. Reloadable settings take effect
 // immediately, those that need a restart are logged, and an invalid file changes nothing.
 func TestSettingsAreReloaded(t *testing.T) {
+	t.Parallel()
 	succeed(t, buildAll())
 	port := freePorts(t, 2)
 	nodes := fmt.Sprintf("db-0=127.0.0.1:%d,db-1=127.0.0.1:1,db-2=127.0.0.1:2", port)
@@ -65,6 +66,7 @@ func TestSettingsAreReloaded(t *testing.T) {
 // TestSIGHUPDuringStartupIsNotFatal checks that SIGHUP does not kill a program that is still reading its settings. The
 // settings file is a FIFO, so the program blocks opening it, and then rejects it.
 func TestSIGHUPDuringStartupIsNotFatal(t *testing.T) {
+	t.Parallel()
 	succeed(t, buildAll())
 	for _, program := range []string{"node", "gateway"} {
 		pipe, says := filepath.Join(t.TempDir(), "settings.yaml"), strings.Builder{}
@@ -95,6 +97,7 @@ func TestSIGHUPDuringStartupIsNotFatal(t *testing.T) {
 
 // TestReloadedOriginsApplyToExistingConnections checks that reloaded CORS origins also apply to existing connections.
 func TestReloadedOriginsApplyToExistingConnections(t *testing.T) {
+	t.Parallel()
 	succeed(t, buildAll())
 	address, file := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)), filepath.Join(t.TempDir(), "settings.yaml")
 	const nodes = "nodes: db-0=127.0.0.1:1,db-1=127.0.0.1:2,db-2=127.0.0.1:3\n"
@@ -103,13 +106,14 @@ func TestReloadedOriginsApplyToExistingConnections(t *testing.T) {
 	succeed(t, command.Start())
 	defer func() { _ = command.Process.Kill(); _ = command.Wait() }()
 	awaitPort(t, address)
+	client := http.Client{Transport: &http.Transport{}} // other tests close the idle connections of the default one
 	allowed := func() (string, error) {
 		request, err := http.NewRequest("GET", "http://"+address+"/livez", nil)
 		if err != nil {
 			return "", err
 		}
 		request.Header.Set("Origin", "https://example.org")
-		answer, err := http.DefaultClient.Do(request)
+		answer, err := client.Do(request)
 		if err != nil {
 			return "", err
 		}

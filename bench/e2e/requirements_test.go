@@ -27,6 +27,7 @@ func verifyRequirements(t *testing.T, bin string, names ...string) (int, string)
 
 // Verdicts on time depend on the machine, so only their figures are checked. .ci/run requires PASS of the other lines.
 func TestTimedRequirementsAreMeasured(t *testing.T) {
+	t.Parallel()
 	succeed(t, buildAll())
 
 	_, out := verifyRequirements(t, binaries, "latency", "outage")
@@ -41,14 +42,14 @@ $`)
 // The measurements behind "nodes" and "space" must notice a cluster that exceeds their bounds. A unique email is also
 // written to the replicas of its reservation, and a hundred users are far smaller than a node's fixed files.
 func TestStrictMeasurementsCanFail(t *testing.T) {
-	preventFailover(t) // a retry would add to the nodes that are touched
-	t.Setenv("TANDEM_INDEXES", "email:unique")
-
+	t.Parallel()
+	// A retry would add to the nodes that are touched.
+	env := append([]string{"TANDEM_INDEXES=email:unique"}, noFailover...)
 	for want, args := range map[string][]string{
 		"create: expected 1 to 2 nodes, found 3": {"micro", "--nodes", "3", "--operations", "100"},
 		"more than twice the JSON":               {"space", "--users", "100", "--dir", t.TempDir()},
 	} {
-		code, out := runBench(t, append(args, "--strict", "--bin", binaries)...)
+		code, out := runBenchWith(t, env, append(args, "--strict", "--bin", binaries)...)
 		if code != check.ExitAssert || !strings.Contains(out, want) {
 			t.Errorf("%s: got exit code %d, want ExitAssert and %q:\n%s", args[0], code, want, out)
 		}
@@ -56,6 +57,7 @@ func TestStrictMeasurementsCanFail(t *testing.T) {
 }
 
 func TestSpaceReportsTheMemoryOfEachProcess(t *testing.T) {
+	t.Parallel()
 	code, out := runBench(t, "space", "--users", "100", "--dir", t.TempDir(), "--bin", binaries)
 	want := regexp.MustCompile(`peak memory +(db-\d [1-9]\d* MiB, ){3}gateway [1-9]\d* MiB\n`)
 	if code != 0 || !want.MatchString(out) {
@@ -64,6 +66,7 @@ func TestSpaceReportsTheMemoryOfEachProcess(t *testing.T) {
 }
 
 func TestRequirementsPassOnlyWithProof(t *testing.T) {
+	t.Parallel()
 	const onTime = "budget      250ms: 0 of 9 requests over budget (0 failed), longest 9ms\nasserted    errors<=0% holds: 0%\n"
 	const equal = "digests     24 shards, 9 users: both replicas of each are equal (1ms)\n"
 

@@ -21,6 +21,10 @@ import (
 // TestNodesChangeUnderTLS takes one cluster through every change of its nodes, and restarts its processes with
 // outdated and with updated settings.
 func TestNodesChangeUnderTLS(t *testing.T) {
+	if ranInOwnProcess(t) {
+		return
+	}
+
 	plan, certs := planTest(t, 3), filepath.Join(t.TempDir(), "certs")
 	create := exec.Command(filepath.Join(binaries, "node"), "certs", "init", "--dir", certs, "--nodes", "db-0,db-1,db-2,db-3")
 	if out, err := create.CombinedOutput(); err != nil {

@@ -66,6 +66,7 @@ func helpOf(t *testing.T, program string) string {
 
 // helpSettings parses kong's help format: quoted strings, numbers, lists, switches and placeholders.
 func TestHelpOutputIsParsed(t *testing.T) {
+	t.Parallel()
 	got := helpSettings("Flags:\n  -h, --help                 Show it.\n" +
 		"      --listen=\"a:1\"         Address\n                             ($TANDEM_LISTEN).\n" +
 		"      --nodes=db-0=host:port,…\n                             All ($TANDEM_NODES).\n" +

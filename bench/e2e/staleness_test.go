@@ -15,6 +15,8 @@ var stalenessWrites = flag.Int("staleness.writes", 0, "how many writes TestStale
 
 // TestStaleness measures how often a read directly after a write misses it, and how long the write takes to show in its
 // aggregator. docs/internals/events.md has the command.
+//
+// It does not run in parallel, because other tests would add to the delays.
 func TestStaleness(t *testing.T) {
 	n := *stalenessWrites
 	if n <= 0 {

@@ -101,7 +101,8 @@ func serveForeign(t *testing.T, f *fakeStore) []string {
 
 // TestThirdPartyService checks that bench verifies another team's service only on the features that the service has.
 func TestThirdPartyService(t *testing.T) {
-	t.Setenv("TANDEM_BENCH_TOKEN", "s3cret")
+	t.Parallel()
+	env := []string{"TANDEM_BENCH_TOKEN=s3cret"}
 	lost := func(f *fakeStore, n int, r *http.Request) string {
 		if r.Method == http.MethodPut {
 			if f.writes++; f.writes%5 == 0 {
@@ -127,7 +128,7 @@ func TestThirdPartyService(t *testing.T) {
 		{"wrong token", nil, []string{"--token", "other"}, check.ExitUsage, []string{"401"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			code, text := runBench(t, append(serveForeign(t, &fakeStore{inject: c.inject}), c.more...)...)
+			code, text := runBenchWith(t, env, append(serveForeign(t, &fakeStore{inject: c.inject}), c.more...)...)
 			if code != c.code || strings.Contains(text, "s3cret") {
 				t.Errorf("got exit code %d, want %d and no token in the output: %s", code, c.code, text)
 			}

@@ -25,6 +25,7 @@ func (c *testCluster) served() []map[string]uint64 {
 // achieve that. A response header reports the number, and the nodes' own counters must confirm it. Requests that the
 // gateway retried, as happens on a busy machine, are not checked.
 func TestNodesTouched(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int{3, 5, 9} {
 		t.Run(fmt.Sprintf("N=%d", nodes), func(t *testing.T) {
 			c := startWithoutFailover(t, nodes) // a failover would change the nodes that are touched
@@ -59,8 +60,9 @@ func preventFailover(t *testing.T) {
 
 // bench micro measures the same: a read needs two nodes, and so does a write, even if it is rejected.
 func TestMicroCountsNodes(t *testing.T) {
-	preventFailover(t) // a retry would add to the nodes that are touched
-	code, out := runBench(t, "micro", "--bin", binaries, "--nodes", "3", "--operations", "200")
+	t.Parallel()
+	// A retry would add to the nodes that are touched.
+	code, out := runBenchWith(t, noFailover, "micro", "--bin", binaries, "--nodes", "3", "--operations", "200")
 	if code != check.ExitPass {
 		t.Fatalf("got exit code %d, want ExitPass: %s", code, out)
 	}

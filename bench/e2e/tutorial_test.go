@@ -30,6 +30,7 @@ const outputEnds = "-- end of output --"
 //
 // The cluster must see no failover but the page's own, because the page shows its status and each node's shards.
 func TestTutorial(t *testing.T) {
+	t.Parallel()
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

@@ -94,6 +94,7 @@ func visit(address string, v exposedProcess) (net.Conn, error) {
 
 // TestMemoryOfUnauthenticatedConnections measures the memory that each such connection uses.
 func TestMemoryOfUnauthenticatedConnections(t *testing.T) {
+	t.Parallel()
 	cases := []exposedProcess{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},
 		{"gateway", true, "", false}, {"gateway", true, halfHandshake, false}, {"gateway", true, halfRequest, true},
 		{"node", false, "", false}, {"node", false, halfGreeting, false},
@@ -138,6 +139,7 @@ func TestMemoryOfUnauthenticatedConnections(t *testing.T) {
 // TestGarbageAtEveryPort sends random bytes, TLS to plaintext ports, and plaintext to TLS ports. The process must keep
 // running, and its memory must not grow.
 func TestGarbageAtEveryPort(t *testing.T) {
+	t.Parallel()
 	hello := halfHandshake + strings.Repeat("\x00", 0x1fb) // pad the TLS record to the length that it announces
 	for _, v := range []exposedProcess{{program: "gateway"}, {program: "gateway", certified: true}, {program: "node"},
 		{program: "node", certified: true}} {
@@ -250,6 +252,8 @@ func latencies(c *testCluster, clients int, every, during time.Duration) []time.
 
 // TestSlowClientsDoNotBlockOthers runs 5,000 clients that send a header or a body at one byte per second, or never read
 // their response. All other clients must be served. The test logs their latency with and without the slow clients.
+//
+// It does not run in parallel, because a gateway that is short of CPU time sheds requests, and none may fail.
 func TestSlowClientsDoNotBlockOthers(t *testing.T) {
 	c := startTest(t, 3)
 	c.must(201, "POST", "/api/user/", ada)

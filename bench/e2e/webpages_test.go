@@ -14,6 +14,7 @@ import (
 // TestWebPagesAreRefused sends what browsers and other clients send to a gateway without tokens. It has no nodes, so a
 // request that it admits gets some other error.
 func TestWebPagesAreRefused(t *testing.T) {
+	t.Parallel()
 	succeed(t, buildAll())
 	address, dir := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)), t.TempDir()
 	succeed(t, exec.Command(filepath.Join(binaries, "node"), "certs", "init", "--dir", dir).Run())
