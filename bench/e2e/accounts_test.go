@@ -32,7 +32,7 @@ func (c *testCluster) addAccounts(n int) {
 			pick(i, "free pro team"), i%5 > 0, i)
 		fmt.Fprintf(&batch, `"address":{"city":%q}}},"created":%q}`+"\n", pick(i, "Oslo Lagos Kyoto Lima"), created)
 	}
-	c.must(200, "POST", "/api/user/batch", batch.String(), "Content-Type", "application/x-ndjson")
+	c.applyBatch(strings.Split(strings.TrimSpace(batch.String()), "\n")...)
 }
 
 func TestCommandsFilterSortAndSelect(t *testing.T) {

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"maps"
-	"net/http"
 	"net/url"
 	"strings"
 	"testing"
@@ -29,23 +28,19 @@ func (c *testCluster) usersWithCreation() map[string]string {
 func TestUndoBringsBackAttributesAndCreationTimes(t *testing.T) {
 	t.Parallel()
 	c, dir := startTest(t, 3), t.TempDir()
-	apply := func(lines ...string) {
-		c.eventually(http.StatusOK, "POST", "/api/user/batch", strings.Join(lines, "\n"), "Content-Type",
-			"application/x-ndjson")
-	}
 	const fields = `"name":"Ada","email":"ada@example.org","group":7`
 
-	apply(`{"op":"create","user":{"id":"merged",`+fields+`,"attributes":{"n":1.50,"none":null,"in":{"a":"é\n"}}}}`,
+	c.applyBatch(`{"op":"create","user":{"id":"merged",`+fields+`,"attributes":{"n":1.50,"none":null,"in":{"a":"é\n"}}}}`,
 		`{"op":"replace","user":{"id":"unknown",`+fields+`},"created":null}`)
 	follower := c.followBackup(dir)
 	defer follower.Wait()
 	defer follower.Process.Kill()
 	awaitBackup(t, dir)
-	apply(`{"op":"replace","user":{"id":"gone",` + fields + `,"attributes":{"a":[]}},"created":"2001-02-03T04:05:06Z"}`)
+	c.applyBatch(`{"op":"replace","user":{"id":"gone",` + fields + `,"attributes":{"a":[]}},"created":"2001-02-03T04:05:06Z"}`)
 
 	want, at := c.usersWithCreation(), time.Now().Format(time.RFC3339Nano)
 	time.Sleep(2 * time.Millisecond) // so that the accident falls in a later millisecond
-	apply(`{"op":"update","user":{"id":"merged","attributes":{"n":null,"in":{"stray":1}}}}`,
+	c.applyBatch(`{"op":"update","user":{"id":"merged","attributes":{"n":null,"in":{"stray":1}}}}`,
 		`{"op":"delete","user":{"id":"gone"}}`, `{"op":"delete","user":{"id":"unknown"}}`,
 		`{"op":"create","user":{"id":"unknown",`+fields+`}}`)
 	awaitBackup(t, dir)

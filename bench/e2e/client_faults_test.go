@@ -222,22 +222,11 @@ func TestClientCloseEndsEverything(t *testing.T) {
 	}
 }
 
-// epochs returns the sum of all shards' epochs, which grows with every view change.
-func (c *testCluster) epochs() (sum uint64) {
-	views, why := cluster.AskSync(c.plan.Addrs[0])
-	if len(views) == 0 {
-		c.t.Fatal(why)
-	}
-	for _, v := range views {
-		sum += v.Epoch
-	}
-	return sum
-}
-
 // It does not run in parallel, because it takes all the CPU time that it can get.
 func TestClientCrowds(t *testing.T) {
 	nodes := startWithoutFailover(t, 3) // the test counts view changes
-	before, total := nodes.epochs(), 0
+	_, _, before := nodes.ledBy("")
+	total := 0
 
 	for _, crowd := range []struct{ clients, callers int }{{1, 4000}, {200, 2}} {
 		t.Run(fmt.Sprint(crowd), func(t *testing.T) {
@@ -262,7 +251,8 @@ func TestClientCrowds(t *testing.T) {
 		})
 	}
 
-	if users, after := nodes.count(), nodes.epochs(); users != uint64(total) || after != before {
+	_, _, after := nodes.ledBy("")
+	if users := nodes.count(); users != uint64(total) || after != before {
 		t.Errorf("got %d users and %d view changes, want %d and none", users, after-before, total)
 	}
 }

@@ -244,13 +244,17 @@ func shardTables(t *testing.T, dir string) []string {
 }
 
 // sort reads users, and returns those that were served and the response bodies for the rest. Those responses must have
-// the status code other.
+// the status code other. Unless that is 503, a read that gets 503 is repeated.
 func (c *testCluster) sort(t *testing.T, users []workload.User, other int) (served []workload.User, rest []string) {
 	t.Helper()
 	responses := make([]reply, len(users))
 	forEach(t, len(users), func(i int) (err error) {
-		responses[i], err = c.ask("GET", "/api/user/"+users[i].ID, "")
-		return err
+		for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+			responses[i], err = c.ask("GET", "/api/user/"+users[i].ID, "")
+			if responses[i].status != 503 || other == 503 || time.Now().After(end) {
+				return err
+			}
+		}
 	})
 	for i, got := range responses {
 		switch got.status {

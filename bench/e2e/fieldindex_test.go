@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	"tandem/wire/api"
@@ -39,13 +38,13 @@ func TestCursorsSurviveAnIndex(t *testing.T) {
 	c := startPlan(t, plan)
 
 	// A third of the users have no value to order by, and the others tie.
-	var lines strings.Builder
+	var lines []string
 	for i := range 90 {
 		org := []string{fmt.Sprint(i % 7), `"a b"`, `[3,"a b"]`}[i%3]
-		fmt.Fprintf(&lines, `{"op":"create","user":{"id":"u%d","name":"","email":"","group":%d,"attributes":{"org":%s}}}`+"\n",
-			i, i%2, org)
+		lines = append(lines, fmt.Sprintf(
+			`{"op":"create","user":{"id":"u%d","name":"","email":"","group":%d,"attributes":{"org":%s}}}`, i, i%2, org))
 	}
-	c.must(200, "POST", "/api/user/batch", lines.String(), "Content-Type", api.NDJSON)
+	c.applyBatch(lines...)
 
 	hasValue := func(id string) bool {
 		i, _ := strconv.Atoi(id[1:])

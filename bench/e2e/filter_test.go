@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	"tandem/wire/api"
@@ -50,12 +49,15 @@ func TestFilters(t *testing.T) {
 	plan.Indexes = "email,group"
 	c := startPlan(t, plan)
 
-	var lines, renames strings.Builder
+	var lines, renames []string
 	for i := range 150 {
-		fmt.Fprintf(&lines, `{"op":"create","user":{"id":"u%d","name":"","email":"u%[1]d@x","group":%d}}`+"\n", i, i%3-1)
-		fmt.Fprintf(&renames, `{"op":"update","user":{"id":"u%d","name":"n"}}`+"\n", i)
+		lines = append(lines,
+			fmt.Sprintf(`{"op":"create","user":{"id":"u%d","name":"","email":"u%[1]d@x","group":%d}}`, i, i%3-1))
+		if i != 3 { // it is deleted
+			renames = append(renames, fmt.Sprintf(`{"op":"update","user":{"id":"u%d","name":"n"}}`, i))
+		}
 	}
-	c.must(200, "POST", "/api/user/batch", lines.String(), "Content-Type", api.NDJSON)
+	c.applyBatch(lines...)
 	c.must(200, "PUT", "/api/user", `{"id":"u1","email":"Ada+news@example.org"}`)
 	c.must(200, "PUT", "/api/user", `{"id":"u2","email":"ada news@example.org","group":-1}`)
 	c.must(200, "PUT", "/api/user", `{"id":"u4","email":"Émile@example.org"}`)
@@ -99,6 +101,6 @@ func TestFilters(t *testing.T) {
 
 	// Write to every shard. That succeeds only once the other nodes have taken over from the killed one.
 	c.kill(2)
-	c.must(200, "POST", "/api/user/batch", renames.String(), "Content-Type", api.NDJSON)
+	c.applyBatch(renames...)
 	check()
 }

@@ -229,7 +229,7 @@ func adopt(t *testing.T, plan dev.Plan, processes []dev.Process, err error) *tes
 // adoptUnsettled is adopt without the wait for the initial leaders, which a resized cluster no longer has.
 func adoptUnsettled(t *testing.T, plan dev.Plan, processes []dev.Process, err error) *testCluster {
 	t.Helper()
-	c := &testCluster{t, plan, processes, &http.Client{Timeout: 10 * time.Second,
+	c := &testCluster{t, plan, processes, &http.Client{Timeout: patience,
 		Transport: &http.Transport{MaxIdleConnsPerHost: 64}}, 0, gatewaytest.Judge{}}
 	t.Cleanup(func() {
 		c.client.CloseIdleConnections()
@@ -252,10 +252,10 @@ func adoptUnsettled(t *testing.T, plan dev.Plan, processes []dev.Process, err er
 func (c *testCluster) settle() {
 	c.t.Helper()
 	l, why := shard.Layout{Nodes: c.plan.Nodes, Shards: c.plan.Shards}, ""
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		succeed(c.t, cluster.AwaitSync(c.plan.Addrs, time.Minute))
-		views, _ := cluster.AskSync(c.plan.Addrs[0])
-		why = ""
+	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(dev.PollInterval) {
+		succeed(c.t, cluster.AwaitSync(c.plan.Addrs, patience))
+		var views []cluster.View
+		views, why = cluster.AskSync(c.plan.Addrs[0])
 		for _, v := range views {
 			if want := c.plan.Names[shard.InitialView(l, v.Shard).Leader]; v.Leader != want {
 				why = fmt.Sprintf("shard %d: got leader %s, want %s", v.Shard, v.Leader, want)

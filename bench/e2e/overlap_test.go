@@ -69,7 +69,7 @@ func TestFaultsAmongOverlappingWrites(t *testing.T) {
 	// The others take over from a node whose oldest write hangs, although its later ones have finished.
 	c.hangWrites(l, 1, 0)
 	l.more(t, 1000)
-	if _, inSync := epochsOf(t, c, 1); inSync > c.plan.Shards/3 {
+	if _, inSync, _ := c.ledBy(""); inSync > c.plan.Shards/3 {
 		t.Errorf("%d shards are in sync while a write hangs, want only those without that node", inSync)
 	}
 

@@ -37,7 +37,9 @@ func (c *testCluster) injectReadFault(nodes []string, r cluster.Rule) {
 // ledBy returns the number of shards that a node leads, the number of backups in sync, and the sum of all epochs, which
 // grows with every view change.
 func (c *testCluster) ledBy(name string) (leads, inSync int, epochs uint64) {
-	views, _ := cluster.AskSync(c.plan.Addrs[1])
+	c.t.Helper()
+	views, err := cluster.AskViews(c.plan.Addrs[1])
+	succeed(c.t, err)
 	for _, v := range views {
 		epochs += v.Epoch
 		if v.Leader == name {

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"encoding/json"
 	"fmt"
 	"net"
 	"os"
@@ -13,31 +12,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
-	"tandem/cli/dev"
 )
-
-// epochsOf returns the sum of all shards' epochs as a node knows them, and the number of shards in sync.
-func epochsOf(t *testing.T, c *testCluster, node int) (epochs uint64, inSync int) {
-	t.Helper()
-	var views []struct {
-		Epoch  uint64
-		InSync bool
-	}
-	line, err := dev.Query(c.plan.Addrs[node], "VIEW")
-	if err == nil {
-		err = json.Unmarshal([]byte(line), &views)
-	}
-	if err != nil {
-		t.Fatalf("VIEW: error %v, response %s", err, line)
-	}
-	for _, v := range views {
-		epochs += v.Epoch
-		if v.InSync {
-			inSync++
-		}
-	}
-	return epochs, inSync
-}
 
 // wipeAndRebuild creates users, deletes the first node's data directory, calls slow to throttle the rebuild, and
 // restarts the node. The argument changes is the maximum number of view changes per shard until the node is in sync.
@@ -50,12 +25,15 @@ func (c *testCluster) wipeAndRebuild(t *testing.T, users []workload.User, change
 	c.kill(0)
 	succeed(t, os.RemoveAll(filepath.Join(c.plan.Dir, c.plan.Names[0])))
 	slow()
-	time.Sleep(time.Second) // its neighbours continue without a backup
-	before, _ := epochsOf(t, c, 1)
+	awaitText(t, "the views", func() (string, error) {
+		leads, inSync, _ := c.ledBy(c.plan.Names[0])
+		return fmt.Sprintf("db-0 leads %d shards, and %d are in sync", leads, inSync), nil
+	}, fmt.Sprintf("leads 0 shards, and %d are", c.plan.Shards/3))
+	_, _, before := c.ledBy("")
 	c.start(0)
 	began := time.Now()
 	c.settle()
-	after, inSync := epochsOf(t, c, 1)
+	_, inSync, after := c.ledBy("")
 	t.Logf("%d shards in sync after %v, %d view changes", inSync, time.Since(began), after-before)
 	if most := uint64(changes * c.plan.Shards); after-before > most {
 		t.Errorf("got %d view changes, want at most %d", after-before, most)

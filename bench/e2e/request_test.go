@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/gateway/gatewaytest"
+	"tandem/wire/api"
 )
 
 // reply is a gateway response with its body fully read.
@@ -108,6 +110,39 @@ func (c *testCluster) retryUntil(want int, method, path, body string, headers ..
 		if err != nil || got.status != http.StatusServiceUnavailable || time.Now().After(end) {
 			return got, fmt.Errorf("%s %s: error %v, got status %d, want %d: %s", method, path, err, got.status, want,
 				got.body)
+		}
+	}
+}
+
+// applyBatch applies writes, each a line of JSON, and fails the test unless all succeed. The response to a batch is 200
+// even if they do not. It repeats the lines that get 503, and accepts that their first attempt may have been applied.
+func (c *testCluster) applyBatch(lines ...string) {
+	c.t.Helper()
+
+	for end, again := time.Now().Add(patience), false; len(lines) > 0; again = true {
+		body := c.eventually(http.StatusOK, "POST", "/api/user/batch", strings.Join(lines, "\n"),
+			"Content-Type", api.NDJSON).body
+		results := slices.Collect(strings.Lines(body))
+		if len(results) != len(lines) {
+			c.t.Fatalf("got %d results for %d writes: %.500s", len(results), len(lines), body)
+		}
+
+		var pending []string
+		for i, line := range lines {
+			var result struct{ Status int }
+			succeed(c.t, json.Unmarshal([]byte(results[i]), &result))
+			created := result.Status == http.StatusConflict && strings.HasPrefix(line, `{"op":"create"`)
+			deleted := result.Status == http.StatusNotFound && strings.HasPrefix(line, `{"op":"delete"`)
+			switch {
+			case result.Status < http.StatusMultipleChoices, again && (created || deleted):
+			case result.Status == http.StatusServiceUnavailable && time.Now().Before(end):
+				pending = append(pending, line)
+			default:
+				c.t.Fatalf("%.200s: got %s", line, results[i])
+			}
+		}
+		if lines = pending; len(lines) > 0 {
+			time.Sleep(50 * time.Millisecond)
 		}
 	}
 }

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -34,8 +33,7 @@ func TestUndoInPlaceThroughKills(t *testing.T) {
 			fmt.Sprintf(`{"op":"create","user":%s}`, userJSON(workload.MakeUser(2, i))))
 	}
 	for batch := range slices.Chunk(lines, 300) {
-		c.eventually(http.StatusOK, "POST", "/api/user/batch", strings.Join(batch, "\n"), "Content-Type",
-			"application/x-ndjson")
+		c.applyBatch(batch...)
 	}
 	c.mustTandem("backup", dir)
 

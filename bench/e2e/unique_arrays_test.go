@@ -21,8 +21,7 @@ func TestElementsAreUniqueAndLookedUp(t *testing.T) {
 		`L:"g:1" OR email="b@x"`, `L:"g:1" NOT L:"g:2"`, `L:"g:1" L:"g:2"`, `L:7`, `NOT L:"g:1"`, `L:"g:1" OR group=1`,
 		`L=("g:1" OR "g:3")`, `L="g:1" L="g:2"`, `L!="g:1"`, `L="g:1" L!="g:2"`} {
 		path := "/api/user?filter=" + url.QueryEscape(strings.ReplaceAll(filter, "L", "attributes.logins"))
-		scanned, _ := c.ask("GET", path, "")
-		scans[path] = string(scanned.body)
+		scans[path] = c.eventually(200, "GET", path, "").body
 	}
 	const create = "index create attributes.logins --unique"
 	c.expectTandem(create+" --each", 0, "is verified")

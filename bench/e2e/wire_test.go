@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"tandem/bench/check"
+	"tandem/shard"
+	"tandem/wire"
 )
 
 // runWire runs a bench wire subcommand with the given standard input, and returns its standard output.
@@ -30,8 +32,8 @@ func runWire(t *testing.T, input string, args ...string) string {
 	return string(out)
 }
 
-// beginWire starts a long-running bench wire subcommand. The returned function stops it and returns its output.
-func beginWire(t *testing.T, args ...string) (end func() string) {
+// beginWire starts a long-running bench wire subcommand. printed returns its output so far, and end stops it first.
+func beginWire(t *testing.T, args ...string) (printed, end func() string) {
 	t.Helper()
 	succeed(t, buildAll())
 	command := exec.Command(filepath.Join(binaries, "bench"), append([]string{"wire"}, args...)...)
@@ -43,6 +45,10 @@ func beginWire(t *testing.T, args ...string) (end func() string) {
 	if err = command.Start(); err != nil {
 		t.Fatal(err)
 	}
+	printed = func() string {
+		text, _ := os.ReadFile(path)
+		return string(text)
+	}
 	ended := false
 	end = func() string {
 		if !ended {
@@ -50,11 +56,10 @@ func beginWire(t *testing.T, args ...string) (end func() string) {
 			_ = command.Process.Signal(syscall.SIGINT)
 			_ = command.Wait()
 		}
-		text, _ := os.ReadFile(path)
-		return string(text)
+		return printed()
 	}
 	t.Cleanup(func() { end() })
-	return end
+	return printed, end
 }
 
 func TestWireEncodesAndDecodesJSON(t *testing.T) {
@@ -99,13 +104,22 @@ func TestWireTools(t *testing.T) {
 	t.Parallel()
 	c := startWithoutFailover(t, 3) // the test counts frames, so db-0 must stay the leader
 	way := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1))
-	proxy := beginWire(t, "proxy", way+"="+c.plan.Addrs[0], "--format", "json")
+	_, proxy := beginWire(t, "proxy", way+"="+c.plan.Addrs[0], "--format", "json")
 	awaitPort(t, way)
 	_, port, _ := net.SplitHostPort(c.plan.Addrs[0])
 	tap := func() string { return "" }
 	if os.Getuid() == 0 {
-		tap = beginWire(t, "tap", "--ports", port, "--id", "13AE742")
-		time.Sleep(300 * time.Millisecond) // give the tap time to start; it prints nothing until it sees a frame
+		printed, end := beginWire(t, "tap", "--ports", port, "--id", "13AE742")
+		// The tap prints nothing until it sees a frame, so only a frame shows that it has started.
+		get := wire.NewCodec().AppendFrame(c.hello(), &wire.Message{Kind: wire.Get, ID: 2, Record: shard.Record{ID: "13AE742"}})
+		awaitText(t, "the tap", func() (string, error) {
+			sendRaw(t, c.plan.Addrs[0], get, true)
+			return printed(), nil
+		}, `"kind":"get"`)
+		tap = func() string {
+			awaitText(t, "the tap", func() (string, error) { return printed(), nil }, `"result":"updated"`)
+			return end()
+		}
 	}
 	script := `# a create, sent to any node
 help get
