@@ -30,7 +30,7 @@ func TestClientGuide(t *testing.T) {
 
 	run := func(script string) string {
 		shell := exec.Command("sh", "-ec", script)
-		shell.Dir, shell.Env = app, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false", "GOWORK=off")
+		shell.Dir, shell.Env = app, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath", "GOWORK=off")
 		var complaints strings.Builder
 		shell.Stderr = &complaints
 		out, err := shell.Output()

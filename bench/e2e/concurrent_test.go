@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 
 	"tandem/bench/workload"
@@ -46,6 +47,19 @@ func (c *testCluster) createAll(t *testing.T, users []workload.User) {
 		_, err := c.retryUntil(http.StatusCreated, "POST", "/api/user/", userJSON(users[i]))
 		return err
 	})
+}
+
+// createInBatches is createAll for many small users, at a fraction of the cost.
+func (c *testCluster) createInBatches(users []workload.User) {
+	c.t.Helper()
+
+	for batch := range slices.Chunk(users, 500) {
+		var lines []string
+		for _, user := range batch {
+			lines = append(lines, `{"op":"create","user":`+userJSON(user)+"}")
+		}
+		c.applyBatch(lines...)
+	}
 }
 
 // readAll checks that each user reads back as written.

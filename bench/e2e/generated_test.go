@@ -24,7 +24,7 @@ func TestGeneratedClients(t *testing.T) {
 	here := strings.NewReplacer("127.0.0.1:8080", c.plan.HTTP)
 	run := func(script string) string {
 		shell := exec.CommandContext(t.Context(), "sh", "-ec", here.Replace(script))
-		shell.Dir, shell.Env = dir, append(os.Environ(), "GOFLAGS=-buildvcs=false", "GOWORK=off")
+		shell.Dir, shell.Env = dir, append(os.Environ(), "GOFLAGS=-buildvcs=false -trimpath", "GOWORK=off")
 		out, err := shell.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", script, err, out)

@@ -21,10 +21,12 @@ func (c *testCluster) relaunchWith(i int, settings ...string) {
 	c.processes[i] = p
 }
 
-// awaitText calls ask until its result contains all texts.
+// awaitText calls ask until its result contains all texts. The pauses grow, because ask may start a program, which takes
+// CPU time from the cluster that the test is waiting for.
 func awaitText(t *testing.T, what string, ask func() (string, error), texts ...string) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+	const minPause, maxPause = 50 * time.Millisecond, 500 * time.Millisecond
+	for end, pause := time.Now().Add(patience), minPause; ; pause = min(pause*3/2, maxPause) {
 		output, err := ask()
 		isSaid := func(text string) bool { return strings.Contains(output, text) }
 		missing := slices.DeleteFunc(slices.Clone(texts), isSaid)
@@ -34,6 +36,7 @@ func awaitText(t *testing.T, what string, ask func() (string, error), texts ...s
 		if time.Now().After(end) {
 			t.Fatalf("%s does not contain %q: error %v, text %s", what, missing, err, output)
 		}
+		time.Sleep(pause)
 	}
 }
 

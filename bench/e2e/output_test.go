@@ -82,15 +82,24 @@ func (c *testCluster) fillUsers(n int) func() {
 	}
 }
 
-// TestUnreadLogDoesNotBlockServing has a node and the gateway log to pipes that are full from the start. They still
-// start, serve all users and shut down gracefully, and their log lines can be read later.
-func TestUnreadLogDoesNotBlockServing(t *testing.T) {
+// TestLogsThatNobodyReads redirects the output of the first node and of the gateway. Each step ends with both stopped.
+func TestLogsThatNobodyReads(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
 	look := c.fillUsers(50)
+	c.kill(0)
+	c.kill(c.plan.Nodes)
+
+	checkUnreadLogDoesNotBlockServing(t, c, look)
+	checkUnreadLogDoesNotBlockShutdown(t, c)
+	checkLogPipeWithoutAReader(t, c, look)
+}
+
+// checkUnreadLogDoesNotBlockServing has both log to pipes that are full from the start. They still start, serve all users
+// and shut down gracefully, and their log lines can be read later.
+func checkUnreadLogDoesNotBlockServing(t *testing.T, c *testCluster, look func()) {
 	readers := []*os.File{}
 	for _, i := range []int{0, c.plan.Nodes} {
-		c.kill(i)
 		reader, writer := fullPipe(t)
 		defer reader.Close()
 		c.startInto(i, writer)
@@ -118,12 +127,9 @@ func TestUnreadLogDoesNotBlockServing(t *testing.T) {
 	}
 }
 
-// TestUnreadLogDoesNotBlockShutdown checks that a stopping process waits only briefly to write its last log lines.
-func TestUnreadLogDoesNotBlockShutdown(t *testing.T) {
-	t.Parallel()
-	c := startTest(t, 3)
+// checkUnreadLogDoesNotBlockShutdown checks that a stopping process waits only briefly to write its last log lines.
+func checkUnreadLogDoesNotBlockShutdown(t *testing.T, c *testCluster) {
 	for _, i := range []int{c.plan.Nodes, 0} {
-		c.kill(i)
 		reader, writer := fullPipe(t)
 		defer reader.Close()
 		c.startInto(i, writer)
@@ -132,13 +138,9 @@ func TestUnreadLogDoesNotBlockShutdown(t *testing.T) {
 	}
 }
 
-// TestLogPipeWithoutAReader checks that a node and the gateway keep running, and report how many lines they dropped.
-func TestLogPipeWithoutAReader(t *testing.T) {
-	t.Parallel()
-	c := startTest(t, 3)
-	look := c.fillUsers(50)
+// checkLogPipeWithoutAReader checks that both keep running, and report how many lines they dropped.
+func checkLogPipeWithoutAReader(t *testing.T, c *testCluster, look func()) {
 	for _, i := range []int{0, c.plan.Nodes} {
-		c.kill(i)
 		reader, writer, err := os.Pipe()
 		succeed(t, err)
 		reader.Close()

@@ -109,15 +109,7 @@ func (c *testCluster) lose(i int) {
 	c.t.Helper()
 	c.kill(i)
 
-	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		_, text := runGatewayStatus(c.t, c.plan.HTTP)
-		if strings.Contains(text, "8 with two replicas") && strings.Contains(text, ", 0 not served") {
-			return
-		}
-		if time.Now().After(deadline) {
-			c.t.Fatalf("tandem status does not show the failover:\n%s", text)
-		}
-	}
+	c.awaitAdvice("8 with two replicas", ", 0 not served")
 }
 
 // restartWithOldLog restarts all nodes, which flushes their users to table files. It backdates the WAL segments so that

@@ -14,13 +14,12 @@ import (
 	"tandem/bench/workload"
 )
 
-// wipeAndRebuild creates users, deletes the first node's data directory, calls slow to throttle the rebuild, and
+// wipeAndRebuild deletes the first node's data directory, calls slow to throttle the rebuild, and
 // restarts the node. The argument changes is the maximum number of view changes per shard until the node is in sync.
 //
 // Its callers must not run in parallel: other clusters would starve this one of CPU time, which changes views too.
-func (c *testCluster) wipeAndRebuild(t *testing.T, users []workload.User, changes int, slow func()) {
+func (c *testCluster) wipeAndRebuild(t *testing.T, changes int, slow func()) {
 	t.Helper()
-	c.createAll(t, users)
 	c.settle()
 	c.kill(0)
 	succeed(t, os.RemoveAll(filepath.Join(c.plan.Dir, c.plan.Names[0])))
@@ -49,7 +48,8 @@ func TestNodeWithASlowDiskIsRebuilt(t *testing.T) {
 	for i := range users {
 		users[i] = workload.User{ID: fmt.Sprint("big", i), Name: strings.Repeat("n", 15000), Email: "e", Group: 1}
 	}
-	c.wipeAndRebuild(t, users, 6, func() {
+	c.createAll(t, users)
+	c.wipeAndRebuild(t, 6, func() {
 		err := cluster.SetRule(control, cluster.Rule{Ops: cluster.OpsWrite, Files: cluster.FilesLog, Action: cluster.ActSlow,
 			Rate: 8 << 20})
 		succeed(t, err)
@@ -113,5 +113,6 @@ func TestNodeIsRebuiltOverASlowLink(t *testing.T) {
 	for i := range users {
 		users[i] = workload.User{ID: fmt.Sprint("u", i), Name: strings.Repeat("n", 100), Email: "e", Group: 1}
 	}
-	c.wipeAndRebuild(t, users, 3, func() { rate.Store(600 << 10) })
+	c.createInBatches(users)
+	c.wipeAndRebuild(t, 3, func() { rate.Store(600 << 10) })
 }

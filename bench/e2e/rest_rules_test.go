@@ -151,7 +151,7 @@ func (c *testCluster) behindAPrefix(t *testing.T) {
 		list[i] = workload.User{ID: fmt.Sprint("prefix-", i), Name: "n", Email: "e", Group: int64(i + 1)}
 		users[list[i].ID] = list[i]
 	}
-	c.createAll(t, list)
+	c.createInBatches(list)
 	there := target.NewClient(target.Service{URL: baseURL}, 1, true, patience, time.Now())
 	if why := load.VerifyList(t.Context(), there, users, c.count()-uint64(len(users))); why != "" {
 		t.Error("behind a prefix:", why)

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -82,7 +81,7 @@ func (c *testCluster) walkByCursor(limit int) []string {
 func TestTenThousandUsersAreListedOnce(t *testing.T) {
 	t.Parallel()
 	c := startTest(t, 3)
-	succeed(t, fillOneByOne("http://"+c.plan.HTTP, 1, 0, manyUsers, 64))
+	succeed(t, load.Fill(t.Context(), target.Service{URL: "http://" + c.plan.HTTP}, load.FillSettings{Seed: 1, Count: manyUsers}))
 	want := map[string]bool{}
 	for i := range uint64(manyUsers) {
 		want[workload.MakeUser(1, i).ID] = true
@@ -161,10 +160,4 @@ func (c *testCluster) listEdges(t *testing.T) {
 		}
 		checkProblem(t, got)
 	}
-}
-
-// fillOneByOne creates users as bench fill does, with one request each.
-func fillOneByOne(url string, seed, first, users uint64, connections int) error {
-	return load.Fill(context.Background(), target.Service{URL: url},
-		load.FillSettings{Seed: seed, First: first, Count: users, Connections: connections, BatchSize: 1})
 }

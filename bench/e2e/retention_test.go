@@ -69,14 +69,5 @@ func TestEventsSurviveSnapshots(t *testing.T) {
 	c.start(2)
 	c.awaitLog(t, "db-2", "deleting the event log")
 
-	const difference = "--event-retention is 0 on db-2; forever on db-0, db-1"
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		out, _ := c.tandemCommand("status").CombinedOutput() // the exit code depends on whether db-2 has caught up
-		if strings.Contains(unwrapped(string(out)), difference) {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatalf("the status does not say %q:\n%s", difference, out)
-		}
-	}
+	c.awaitAdvice("--event-retention is 0 on db-2; forever on db-0, db-1")
 }

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"tandem/bench/cluster"
 )
@@ -77,13 +76,10 @@ func TestStatus(t *testing.T) {
 	// becomes waits until the command exits with code and prints all words.
 	becomes := func(code int, words ...string) {
 		t.Helper()
-		found, text := -1, ""
-		for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-			if found, text = runGatewayStatus(t, c.plan.HTTP); found == code && containsAll(text, words) {
-				return
-			}
-		}
-		t.Fatalf("got exit code %d, want %d and %q in %s", found, code, words, text)
+		awaitText(t, "tandem status", func() (string, error) {
+			found, text := runGatewayStatus(t, c.plan.HTTP)
+			return fmt.Sprintf("exit code %d: %s", found, text), nil
+		}, append(words, fmt.Sprintf("exit code %d: ", code))...)
 	}
 	becomes(0, "HEALTHY  1 user in 24 shards", "24 with two replicas", "db-2", "live")
 	_, text := runGatewayStatus(t, c.plan.HTTP, "-o", "json")
