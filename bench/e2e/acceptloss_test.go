@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 )
 
 // afterLeadingAlone returns a cluster in which db-0 led shards 0 and 3 without db-1 while the late users were created.
@@ -98,6 +99,7 @@ func TestAcceptLossGivesUpAStoppedLeaderOnlyByForce(t *testing.T) {
 }
 
 func TestAcceptLossNamesTheOfflineCommandIfSalvagingLosesLeast(t *testing.T) {
+	slow.Test(t, "a variation of TestAcceptLossKeepsAnIntactBackupOverACorruptLeader")
 	t.Parallel()
 	c, early, late := afterLeadingAlone(t)
 	c.markCorrupt(0) // everything remains readable

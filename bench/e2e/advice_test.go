@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 	"tandem/shard"
 )
 
@@ -60,6 +61,7 @@ func TestAdviceForALostLeaderWithoutBackup(t *testing.T) {
 // TestAdviceForTwoLostDirectories leaves only one node with its data. That is not a majority, so accept-loss cannot
 // help. The first round runs node recover on that data directory only, and the second on all three.
 func TestAdviceForTwoLostDirectories(t *testing.T) {
+	slow.Test(t, "a variation of TestAdviceForALostLeaderWithoutBackup")
 	t.Parallel()
 	c := startSmall(t, 3)
 	users := c.usersOf(createMany(t, c, 0, 40), 1, 2)
@@ -94,6 +96,7 @@ func (c *testCluster) markCorrupt(i int) {
 }
 
 func TestAdviceWhenEveryRaftStateIsCorrupt(t *testing.T) {
+	slow.Test(t, "a variation of TestAdviceForALostLeaderWithoutBackup")
 	t.Parallel()
 	c := startSmall(t, 3)
 	users := createMany(t, c, 0, 40)
@@ -147,6 +150,7 @@ func TestAdviceWhenBothCopiesAreCorrupt(t *testing.T) {
 }
 
 func TestAdviceForMismatchedNodes(t *testing.T) {
+	slow.Test(t, "a variation of TestAdviceForALostLeaderWithoutBackup")
 	t.Parallel()
 	c, other := startSmall(t, 3), startSmall(t, 3)
 	users := createMany(t, c, 0, 20)

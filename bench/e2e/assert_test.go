@@ -10,10 +10,12 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/report"
+	"tandem/internal/slow"
 )
 
 // Failures and missed targets are reported in formats that a CI system displays.
 func TestVerdictsForCI(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	inject := func(_ *fakeStore, n int, r *http.Request) string {
 		if n > 150 && n%10 == 0 && r.Method == http.MethodGet {
@@ -57,6 +59,7 @@ func TestVerdictsForCI(t *testing.T) {
 }
 
 func TestJUnitOfAClusterThatDoesNotStart(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "junit.xml")

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 )
 
 // restClient reads and writes users through a gateway until it is stopped, then sends its failures on wrong.
@@ -59,6 +60,7 @@ func useUntil(stop <-chan struct{}, c restClient) {
 // TestCertificatesAreReplacedUnderLoad replaces the node, gateway and REST certificates and the CA while clients write
 // and read users over both existing and new connections. No request may fail.
 func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
+	slow.Test(t, "waits 5 s after each of four renewals")
 	if ranInOwnProcess(t) {
 		return
 	}

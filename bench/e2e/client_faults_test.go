@@ -16,6 +16,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/cli/dev"
 	"tandem/client"
+	"tandem/internal/slow"
 )
 
 // keepCounting has several callers increment a user each, until the returned function is called. An increment is
@@ -224,6 +225,7 @@ func TestClientCloseEndsEverything(t *testing.T) {
 
 // It does not run in parallel, because it takes all the CPU time that it can get.
 func TestClientCrowds(t *testing.T) {
+	slow.Test(t, "takes the machine for 44,000 writes")
 	nodes := startWithoutFailover(t, 3) // the test counts view changes
 	_, _, before := nodes.ledBy("")
 	total := 0

@@ -18,6 +18,7 @@ import (
 	"tandem/bench/target"
 	"tandem/bench/workload"
 	"tandem/client"
+	"tandem/internal/slow"
 )
 
 var longNetwork = flag.Bool("network.long", false, "run all of networkRounds, with faults of 30 s")
@@ -48,6 +49,7 @@ const (
 // TestClientIsLinearizableOnABadNetwork calls a cluster with all transports side by side. A write that is applied twice,
 // or in spite of a certain failure, makes its user's history illegal.
 func TestClientIsLinearizableOnABadNetwork(t *testing.T) {
+	slow.Test(t, "waits out three faults of 14 s")
 	t.Parallel()
 	rounds, length := networkRounds[:shortRounds], shortFault
 	if *longNetwork {

@@ -19,6 +19,7 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/cluster"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 )
 
 // runBench runs the bench binary and returns its exit code and output.
@@ -92,6 +93,7 @@ func TestARunOnAClusterOfItsOwn(t *testing.T) {
 }
 
 func TestShortChaosRun(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	code, out := runBench(t, "chaos", "--bin", binaries, "--out", t.TempDir(), "--each", "1", "--records", "200",
 		"--rate", "150", "--quiet")
@@ -102,6 +104,7 @@ func TestShortChaosRun(t *testing.T) {
 
 // Wrong responses and the unexpected exit of a process both result in check.ExitWrong.
 func TestExitCodeOfIncorrectResults(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	t.Run("a server that loses updates", func(t *testing.T) {
 		store, forget := &fakeStore{}, map[string]string{"PUT": "lost"}
@@ -167,6 +170,7 @@ func listenNode(t *testing.T, response func(line string) string) string {
 }
 
 func TestDifferingReplicasAreFound(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	view := `[{"shard":0,"epoch":7,"leader":"db-0","backup":"db-1","inSync":true}]`
 	good := `{"shard":0,"role":"leader","users":5,"epoch":7,"lsn":9,"digest":"abc"}`

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"tandem/bench/check"
+	"tandem/internal/slow"
 )
 
 // When two services are compared, the table and the HTML page show which one is slower.
 func TestTwoServicesSideBySide(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	const late = 30 * time.Millisecond
 	quick, slow, dir := &fakeStore{}, &fakeStore{wait: func(int) { time.Sleep(late) }}, t.TempDir()

@@ -14,6 +14,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 	"tandem/shard"
 )
 
@@ -70,6 +71,7 @@ func TestCorruptDataIsRebuilt(t *testing.T) {
 // Corruption that a compaction finds, long before any read would, stops RocksDB's writes. The node reports the affected
 // shards, stops compacting, and rebuilds them.
 func TestCorruptionFoundByACompaction(t *testing.T) {
+	slow.Test(t, "a variation of TestCorruptDataIsRebuilt")
 	t.Parallel()
 	c := startTest(t, 3)
 	random, users := rand.New(rand.NewPCG(1, 2)), []workload.User{}
@@ -162,6 +164,7 @@ func newestFile(t *testing.T, dir, pattern string) string {
 // A node starts no matter which of its files was corrupted while it was down. It keeps what is readable, rebuilds the
 // rest, and logs what it found. A completely unreadable store is set aside and replaced with a new one.
 func TestNodeSurvivesCorruptionOfAnyFile(t *testing.T) {
+	slow.Test(t, "a variation of TestCorruptDataIsRebuilt")
 	t.Parallel()
 	c := startTest(t, 3)
 	users, dir := createMany(t, c, 0, 300), filepath.Join(c.plan.Dir, "db-1")
@@ -272,6 +275,7 @@ func (c *testCluster) sort(t *testing.T, users []workload.User, other int) (serv
 // A flipped bit in the WAL of a leader without a backup never loses data silently. The shards that lost writes are
 // reported, and are not served until an operator accepts the loss. What remains then becomes their data on both nodes.
 func TestCorruptWALOfALeaderWithoutBackup(t *testing.T) {
+	slow.Test(t, "a variation of TestCorruptDataIsRebuilt")
 	t.Parallel()
 	c := startWithoutWitnesses(t, planTest(t, 3))
 	dir := filepath.Join(c.plan.Dir, "db-0")

@@ -19,6 +19,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 )
 
 // smallDisk is the size of the file system that the node fills.
@@ -144,6 +145,7 @@ func TestFullDisk(t *testing.T) {
 // While db-2 is down, db-1 keeps WAL for it and is a witness. The writes exceed db-1's disk twice over, and may come
 // faster than their request ids expire, so that the disk does fill. Without db-1 there is no majority.
 func TestSmallDiskOutlastsAnAbsentNode(t *testing.T) {
+	slow.Test(t, "writes 90 MB, one user at a time")
 	t.Parallel()
 	c := startOnSmallDisk(t)
 	users := make([]workload.User, 30)

@@ -14,12 +14,14 @@ import (
 	"tandem/bench/fault"
 	"tandem/bench/workload"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 	"tandem/shard/readiness"
 )
 
 // A node that cannot start because of its disk keeps retrying in the same process, and serves once the disk recovers.
 // While it waits, the status gives the cause, and SIGTERM still stops it.
 func TestStartupWaitsForAFailingDisk(t *testing.T) {
+	slow.Test(t, "a variation of TestStatusExplainsAStartOnAFullDisk")
 	t.Parallel()
 	c, control := startWithShims(t)
 	for i, r := range []cluster.Rule{
@@ -174,6 +176,7 @@ func startWithShims(t *testing.T) (c *testCluster, control string) {
 // RocksDB's own calls go through the fault injection library (the shim). In a node that starts and writes, every kind
 // of operation matches its rule, and the shim tracks what has been synced.
 func TestShimInterceptsRocksDB(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	c, control := startWithShims(t)
 	succeed(t, cluster.CheckShims(c.plan))

@@ -20,6 +20,7 @@ import (
 	"tandem/bench/rig"
 	"tandem/bench/target"
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 )
 
 // fakeStore is an in-memory REST server for users. It behaves correctly except for the faults that the field inject
@@ -228,6 +229,7 @@ func TestARightServerPasses(t *testing.T) {
 
 // It does not run in parallel, because it compares latencies with a stall of known length.
 func TestServerStallIsMeasuredInFull(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	begin := make(chan time.Time, 1)
 	f := &fakeStore{}
 	f.wait = func(n int) {
@@ -306,6 +308,7 @@ func TestWrongAnswersAreFound(t *testing.T) {
 // TestUnknownOutcomeIsNotIncorrect checks that a write that got 503 is accepted whether or not it was applied. It
 // counts only against the latency budget.
 func TestUnknownOutcomeIsNotIncorrect(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	inject := func(f *fakeStore, n int, r *http.Request) string {
 		if f.writes++; r.Method == "GET" || n < 150 || f.writes%4 > 0 {
@@ -325,6 +328,7 @@ func TestUnknownOutcomeIsNotIncorrect(t *testing.T) {
 //
 // It does not run in parallel, because real stalls would mix with the planted one.
 func TestGeneratorLagIsReported(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	slept := make(chan int, 1)
 	slept <- 0
 	lagging := rig.Clock{Now: time.Now, Sleep: func(d time.Duration) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -56,6 +57,7 @@ func (c *testCluster) flood(conns int, stop chan struct{}, responses *atomic.Int
 //
 // It does not run in parallel, because it takes all the CPU time that it can get.
 func TestFloodOfGetsCausesNoViewChange(t *testing.T) {
+	slow.Test(t, "takes the machine for a flood")
 	plan := planTest(t, 3)
 	// The nodes must see no failover that the machine causes, because the test counts view changes.
 	plan.Wraps = slices.Repeat([][]string{append([]string{"env"}, noFailover...)}, plan.Nodes)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 	"tandem/node/wal/format"
 )
 
@@ -46,6 +47,7 @@ func (c *testCluster) garbleLastWrite() (created []workload.User) {
 }
 
 func TestAGarbledLastWriteWaitsForTheOtherReplica(t *testing.T) {
+	slow.Test(t, "a variation of TestAcceptLossGivesUpAStoppedLeaderOnlyByForce")
 	t.Parallel()
 	for _, peer := range []string{"returns", "is given up"} {
 		t.Run(peer, func(t *testing.T) {

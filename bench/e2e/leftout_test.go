@@ -11,6 +11,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 )
 
 // neverAdvises checks that the status has none of the phrases.
@@ -59,6 +60,7 @@ func TestAMajorityThatARecoveryLeftOutStaysOut(t *testing.T) {
 
 // The recovered nodes have never heard of db-3, and its roster has a higher revision than theirs.
 func TestARosterFromBeforeARecoveryIsIgnored(t *testing.T) {
+	slow.Test(t, "a variation of TestRecoverAfterAFailedStart")
 	t.Parallel()
 	c := startSmall(t, 3)
 	users := createMany(t, c, 0, 20)
@@ -88,6 +90,7 @@ func TestARosterFromBeforeARecoveryIsIgnored(t *testing.T) {
 
 // Only db-2 knows that db-1 is an old copy, and it starts last.
 func TestANodeThatKnowsOfLostWritesStaysOut(t *testing.T) {
+	slow.Test(t, "waits 10 s for a copy to become stale")
 	t.Parallel()
 	c := startSmall(t, 3)
 	users := createMany(t, c, 0, 12)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"tandem/bench/check"
+	"tandem/internal/slow"
 )
 
 // startSlowServer starts a server that delays every response, and returns its URL.
@@ -20,6 +21,7 @@ func startSlowServer(t *testing.T, after time.Duration) string {
 }
 
 func TestOwnFileLimitIsNotBlamedOnTheTarget(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	dir := t.TempDir()
 	run := []string{"sh", "-c", `ulimit -n 32; exec "$@"`, "sh", filepath.Join(binaries, "bench"), "run",
@@ -38,6 +40,7 @@ func TestOwnFileLimitIsNotBlamedOnTheTarget(t *testing.T) {
 // bench ignores a proxy set in the environment. The target is 0.0.0.0, which reaches this machine. A loopback address
 // would prove nothing, because Go never sends requests for one through a proxy.
 func TestProxyInEnvironmentIsIgnored(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusBadGateway)

@@ -8,11 +8,13 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/report"
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 )
 
 // The load phase must create every user, so a failed create is retried. The retry may find that the first attempt was
 // applied.
 func TestFailedCreatesOfTheLoadPhaseAreRetried(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	creates := 0
 	store := &fakeStore{inject: func(_ *fakeStore, _ int, r *http.Request) string {

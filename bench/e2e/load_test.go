@@ -9,11 +9,13 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/target"
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 )
 
 // The load phase of a run creates its users in batches. The users read back with the versions that the batch responses
 // reported.
 func TestLoadPhaseUsesBatches(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	c := startTest(t, 3)
 

@@ -9,6 +9,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 )
 
 // restoreFreshSnapshot has db-1 take over from db-0 with a snapshot that lacks the last writes. It returns a nil
@@ -51,6 +52,7 @@ func restoreFreshSnapshot(t *testing.T) (c *testCluster, users []workload.User) 
 }
 
 func TestAReturningLeaderProvesALossUntilAnOperatorDecides(t *testing.T) {
+	slow.Test(t, "a variation of TestAcceptLossGivesUpAStoppedLeaderOnlyByForce")
 	t.Parallel()
 	var c *testCluster
 	var users []workload.User

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 )
 
 // deployDir is the directory with the files for systemd, Kubernetes, proxies, Prometheus and Grafana.
@@ -174,6 +175,7 @@ func TestObservability(t *testing.T) {
 
 // TestAlertsOverLongOutages runs alerts_test.yaml, and checks that it leaves out no alert.
 func TestAlertsOverLongOutages(t *testing.T) {
+	slow.Test(t, "a variation of TestAlerts")
 	t.Parallel()
 	rules, tests := readManual(t, "deploy/prometheus/alerts.yaml"), readManual(t, "deploy/prometheus/alerts_test.yaml")
 	for _, m := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(rules, -1) {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tandem/internal/slow"
 )
 
 const backupMetric = "tandem_backup_restorable_timestamp_seconds"
@@ -144,6 +146,7 @@ func TestRestoreFromResticAlone(t *testing.T) {
 }
 
 func TestOffsiteKeepsTheCopiesThatARescueNeeds(t *testing.T) {
+	slow.Test(t, "a variation of TestRestoreFromResticAlone")
 	if _, err := exec.LookPath("restic"); err != nil {
 		t.Skip("restic is not installed")
 	}

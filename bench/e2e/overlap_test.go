@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"tandem/bench/cluster"
+	"tandem/internal/slow"
 	"tandem/node/wal/format"
 )
 
@@ -53,6 +54,7 @@ func (c *testCluster) hangWrites(l *writeLoad, want int, nodes ...int) {
 }
 
 func TestFaultsAmongOverlappingWrites(t *testing.T) {
+	slow.Test(t, "a variation of TestNothingAcknowledgedIsLost")
 	t.Parallel()
 	c, _ := startWithShims(t)
 	l := startLoad(c, 0, 16)

@@ -12,10 +12,12 @@ import (
 	"tandem/bench/httpload"
 	"tandem/bench/overload"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 )
 
 // TestOverloadOnItsOwnCluster checks the reports, not the verdict, which depends on the machine.
 func TestOverloadOnItsOwnCluster(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	dir := t.TempDir()
 

@@ -18,6 +18,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/client"
+	"tandem/internal/slow"
 	"tandem/wire/api"
 )
 
@@ -313,6 +314,7 @@ func compareQuery(ctx context.Context, c *client.Client, q client.Query, want []
 }
 
 func TestQueriesAgreeWithSQLite(t *testing.T) {
+	slow.Test(t, "runs over 200 queries in each of five phases")
 	t.Parallel()
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip(err)

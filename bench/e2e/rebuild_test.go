@@ -12,6 +12,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 )
 
 // wipeAndRebuild deletes the first node's data directory, calls slow to throttle the rebuild, and
@@ -43,6 +44,7 @@ func (c *testCluster) wipeAndRebuild(t *testing.T, changes int, slow func()) {
 // send only what it has room for. The slowness is not treated as a failure: the only view changes are those needed for
 // the node to rejoin.
 func TestNodeWithASlowDiskIsRebuilt(t *testing.T) {
+	slow.Test(t, "takes the machine for a throttled variation of TestWipedNodeIsRebuilt")
 	c, control := startWithShims(t)
 	users := make([]workload.User, 3000)
 	for i := range users {
@@ -102,6 +104,7 @@ func slowLink(t *testing.T, target string, rate *atomic.Int64) string {
 // A node that lost its data directory is rebuilt over a link so slow that the data in flight takes long to arrive. No
 // connection breaks because of that, so the only view changes are those needed for the node to rejoin.
 func TestNodeIsRebuiltOverASlowLink(t *testing.T) {
+	slow.Test(t, "takes the machine for a throttled variation of TestWipedNodeIsRebuilt")
 	plan, rate := planTest(t, 3), &atomic.Int64{}
 	nodes := func(first string) string {
 		return fmt.Sprintf("db-0=%s,db-1=%s,db-2=%s", first, plan.Addrs[1], plan.Addrs[2])

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"tandem/bench/cluster"
+	"tandem/internal/slow"
 )
 
 // TestRecoverDuringAReplacement kills all nodes while db-3 replaces db-1, and recovers them. It then recovers a second
 // time without db-3's data, from directories that date from before (db-0), during (db-1) and after (db-2) the
 // replacement. The gateway keeps running throughout.
 func TestRecoverDuringAReplacement(t *testing.T) {
+	slow.Test(t, "a variation of TestRecoverAfterAFailedStart")
 	t.Parallel()
 	plan := planTest(t, 3)
 	plan.Shards = 12
@@ -63,6 +65,7 @@ func TestRecoverDuringAReplacement(t *testing.T) {
 // TestAGatewayForgetsWhatARecoveryUndid recovers from copies that predate the first constraint, and then from copies
 // that predate the first change of the nodes. Neither has a revision that could exceed the one that the gateway knows.
 func TestAGatewayForgetsWhatARecoveryUndid(t *testing.T) {
+	slow.Test(t, "a variation of TestRecoverAfterAFailedStart")
 	t.Parallel()
 	plan := planTest(t, 3)
 	plan.Shards = 8

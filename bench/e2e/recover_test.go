@@ -14,6 +14,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 	"tandem/node/store"
 	"tandem/shard"
 )
@@ -215,6 +216,7 @@ func TestMeasuringEndsWithItsNode(t *testing.T) {
 // TestRecoverFiveNodes writes between taking the copies, so one replica of each pair is behind. It then recovers from
 // the same copies a second time, leaving out those of two nodes.
 func TestRecoverFiveNodes(t *testing.T) {
+	slow.Test(t, "a variation of TestRecoverAfterAFailedStart")
 	t.Parallel()
 	c := startSmall(t, 5)
 
@@ -267,6 +269,7 @@ func (c *testCluster) inCopies(batches [][]workload.User, nodes []int) []workloa
 // TestRecoverKilledNodes recovers a cluster whose last writes are only in the WALs of two nodes, while the third is
 // behind. The recovery itself is killed at several points.
 func TestRecoverKilledNodes(t *testing.T) {
+	slow.Test(t, "a variation of TestRecoverAfterAFailedStart")
 	t.Parallel()
 	c := startSmall(t, 3)
 	users := createMany(t, c, 0, 60)
@@ -329,6 +332,7 @@ func TestRecoverVerifiesCopies(t *testing.T) {
 
 // TestRecoverPastACorruptWAL removes the WAL of the newest copy, so the recovery must fall back to the older ones.
 func TestRecoverPastACorruptWAL(t *testing.T) {
+	slow.Test(t, "a variation of TestRecoverAfterAFailedStart")
 	t.Parallel()
 	c := startWithoutWitnesses(t, planSmall(t, 3))
 	users := createMany(t, c, 0, 40)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"tandem/bench/check"
+	"tandem/internal/slow"
 )
 
 // verifyRequirements runs the script of "make verify" with the programs in bin, and with short runs.
@@ -27,6 +28,7 @@ func verifyRequirements(t *testing.T, bin string, names ...string) (int, string)
 
 // Verdicts on time depend on the machine, so only their figures are checked. .ci/run requires PASS of the other lines.
 func TestTimedRequirementsAreMeasured(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	succeed(t, buildAll())
 
@@ -42,6 +44,7 @@ $`)
 // The measurements behind "nodes" and "space" must notice a cluster that exceeds their bounds. A unique email is also
 // written to the replicas of its reservation, and a hundred users are far smaller than a node's fixed files.
 func TestStrictMeasurementsCanFail(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	// A retry would add to the nodes that are touched.
 	env := append([]string{"TANDEM_INDEXES=email:unique"}, noFailover...)
@@ -57,6 +60,7 @@ func TestStrictMeasurementsCanFail(t *testing.T) {
 }
 
 func TestSpaceReportsTheMemoryOfEachProcess(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	code, out := runBench(t, "space", "--users", "100", "--dir", t.TempDir(), "--bin", binaries)
 	want := regexp.MustCompile(`peak memory +(db-\d [1-9]\d* MiB, ){3}gateway [1-9]\d* MiB\n`)
@@ -66,6 +70,7 @@ func TestSpaceReportsTheMemoryOfEachProcess(t *testing.T) {
 }
 
 func TestRequirementsPassOnlyWithProof(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	const onTime = "budget      250ms: 0 of 9 requests over budget (0 failed), longest 9ms\nasserted    errors<=0% holds: 0%\n"
 	const equal = "digests     24 shards, 9 users: both replicas of each are equal (1ms)\n"

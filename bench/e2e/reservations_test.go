@@ -12,6 +12,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 	"tandem/wire/textapi"
 )
 
@@ -146,6 +147,7 @@ func TestReservationsSurviveAWitnessARebuildAScrubAndAMove(t *testing.T) {
 }
 
 func TestReservationsAreCheckedAfterALostStore(t *testing.T) {
+	slow.Test(t, "a variation of TestStatusShowsTheCheckAfterARecovery")
 	t.Parallel()
 	c := startWithoutWitnesses(t, planSmall(t, 3))
 	users := c.withEmails(20)
@@ -168,6 +170,7 @@ func TestReservationsAreCheckedAfterALostStore(t *testing.T) {
 
 // One copy is corrupt and the other is lost. The test follows the advice, which is to salvage the corrupt one.
 func TestReservationsAreCheckedAfterASalvage(t *testing.T) {
+	slow.Test(t, "a variation of TestStatusShowsTheCheckAfterARecovery")
 	t.Parallel()
 	c := startSmall(t, 3)
 	users := c.withEmails(40)
@@ -196,6 +199,7 @@ func TestReservationsAreCheckedAfterASalvage(t *testing.T) {
 }
 
 func TestReservationsAreCheckedAfterARecovery(t *testing.T) {
+	slow.Test(t, "a variation of TestStatusShowsTheCheckAfterARecovery")
 	t.Parallel()
 	c := startSmall(t, 3)
 	users := c.withEmails(20)

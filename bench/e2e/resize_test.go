@@ -15,6 +15,7 @@ import (
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 	"tandem/wire/textapi"
 )
 
@@ -159,6 +160,7 @@ func (c *testCluster) restartWith(i int, argv []string) {
 // TestBenchResizeReplacesADeadNode covers replacing a dead node, which "make upgrade" and TestNodesChangeUnderTLS do
 // not.
 func TestBenchResizeReplacesADeadNode(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	out := t.TempDir()
 	code, text := runBench(t, "resize", "--steps", "replace", "--records", "300", "--rate", "100", "--rest", "300ms",

@@ -12,6 +12,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 	"tandem/node/store"
 	"tandem/shard"
 )
@@ -174,6 +175,7 @@ func TestReplicaWithMissingUsersIsFoundAndDiscarded(t *testing.T) {
 
 // Discarding the only serving replica needs --force. The documented steps then restore the other replica's users.
 func TestOutOfSyncReplicaCanBeKept(t *testing.T) {
+	slow.Test(t, "a variation of TestReplicaWithMissingUsersIsFoundAndDiscarded")
 	t.Parallel()
 	// The test chooses which replica leads alone, so it must see no other failover.
 	c := startScrubbing(t, planWithoutFailover(t, scrubLayout.Nodes), "--alone-after", "0")

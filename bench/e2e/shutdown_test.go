@@ -20,6 +20,7 @@ import (
 	"tandem/bench/check"
 	"tandem/bench/report"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 )
 
 // started is a running bench process.
@@ -135,6 +136,7 @@ func ownRun(root string, more ...string) []string {
 }
 
 func TestInterruptedRunShutsDownCleanly(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	hangUp := func(s started) error { return s.cmd.Process.Signal(syscall.SIGHUP) }
 	for name, c := range map[string]struct {
@@ -166,6 +168,7 @@ func TestInterruptedRunShutsDownCleanly(t *testing.T) {
 }
 
 func TestNoProcessOutlivesBench(t *testing.T) {
+	slow.Test(t, "starts nine clusters, mostly to test bench itself")
 	t.Parallel()
 	bench := func(args ...string) func(string) []string {
 		return func(root string) []string {
@@ -242,6 +245,7 @@ func TestNoProcessOutlivesBench(t *testing.T) {
 
 // A stalled reader of standard error blocks neither a run nor its shutdown.
 func TestStalledStderrReaderDoesNotBlockARun(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	asked := make(chan struct{}, 1)
 	store := &fakeStore{wait: func(n int) {
@@ -265,6 +269,7 @@ func TestStalledStderrReaderDoesNotBlockARun(t *testing.T) {
 
 // If SIGHUP is ignored at startup, as under nohup, it does not stop the run.
 func TestIgnoredHangupStaysIgnored(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	target, dir := new(fakeStore).serve(t), t.TempDir()
 	s := startBench(t, dir, "sh", "-c", `trap "" HUP; exec "$@"`, "sh", filepath.Join(binaries, "bench"), "run",
@@ -279,6 +284,7 @@ func TestIgnoredHangupStaysIgnored(t *testing.T) {
 
 // Commands that start no cluster also exit early on a signal, whatever they are waiting for.
 func TestCommandsWithoutAClusterStopOnASignal(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	asked, release := make(chan string, 1<<16), make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

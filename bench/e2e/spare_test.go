@@ -4,10 +4,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"tandem/internal/slow"
 )
 
 // db-1 starts once without its volume. It has the volume back when the disk of db-0 is lost.
 func TestAcceptLossKeepsARemountedCopy(t *testing.T) {
+	slow.Test(t, "a variation of TestAcceptLossKeepsAnIntactBackupOverACorruptLeader")
 	t.Parallel()
 	c := startWithoutWitnesses(t, planSmall(t, 5))
 	users := createMany(t, c, 0, 200)
@@ -36,6 +39,7 @@ func TestAcceptLossKeepsARemountedCopy(t *testing.T) {
 
 // A lone leader is restored from a snapshot, which is stale but still has more than the backup replica.
 func TestAcceptLossKeepsASetAsideCopy(t *testing.T) {
+	slow.Test(t, "a variation of TestAcceptLossKeepsAnIntactBackupOverACorruptLeader")
 	t.Parallel()
 	c, early, late := afterLeadingAlone(t)
 	users := append(early, late...)
@@ -66,6 +70,7 @@ func TestAcceptLossKeepsASetAsideCopy(t *testing.T) {
 
 // As above, but the new store of db-0 joins first, so the vanished store of db-1 is the lone leader.
 func TestARemountedCopyDisplacesALostLeader(t *testing.T) {
+	slow.Test(t, "a variation of TestAcceptLossKeepsAnIntactBackupOverACorruptLeader")
 	t.Parallel()
 	plan := planWithoutFailover(t, 5) // shards 0 and 5 must be in sync when their nodes are killed
 	plan.Shards = 10

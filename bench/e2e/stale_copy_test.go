@@ -10,6 +10,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 )
 
 // copyDataDir copies the data directory of process i, and returns the path of the copy.
@@ -64,6 +65,7 @@ func TestStaleCopyOfADataDirectoryIsSetAside(t *testing.T) {
 // A node numbers its starts, but a copy taken while it runs has the latest number, so the number does not reveal the
 // copy as stale. The other nodes detect the copy by what is missing from its Raft log or from a shard.
 func TestStaleCopyOfARunningNodeIsDetected(t *testing.T) {
+	slow.Test(t, "a variation of TestStaleCopyOfADataDirectoryIsSetAside")
 	t.Parallel()
 	c := startTest(t, 3)
 	users := createMany(t, c, 0, 200)

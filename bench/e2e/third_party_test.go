@@ -14,6 +14,7 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 )
 
 // foreignUser is a user with another team's field names. Name holds a login, which has no equivalent in Tandem.
@@ -101,6 +102,7 @@ func serveForeign(t *testing.T, f *fakeStore) []string {
 
 // TestThirdPartyService checks that bench verifies another team's service only on the features that the service has.
 func TestThirdPartyService(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	env := []string{"TANDEM_BENCH_TOKEN=s3cret"}
 	lost := func(f *fakeStore, n int, r *http.Request) string {

@@ -10,6 +10,7 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 )
 
 // served returns each node's counters of requests served so far.
@@ -60,6 +61,7 @@ func preventFailover(t *testing.T) {
 
 // bench micro measures the same: a read needs two nodes, and so does a write, even if it is rejected.
 func TestMicroCountsNodes(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	// A retry would add to the nodes that are touched.
 	code, out := runBenchWith(t, noFailover, "micro", "--bin", binaries, "--nodes", "3", "--operations", "200")

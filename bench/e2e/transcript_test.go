@@ -18,6 +18,7 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/internal/host"
+	"tandem/internal/slow"
 	"tandem/wire"
 )
 
@@ -134,6 +135,7 @@ func TestNetcatPipeline(t *testing.T) {
 // TestDissectorReadsARealRun captures a cluster's traffic from startup, and has tshark decode it with the dissector.
 // tshark must find as many frames of each kind as the tap does in the same capture, and no malformed ones.
 func TestDissectorReadsARealRun(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	if os.Getuid() != 0 {
 		t.Skip("capturing packets requires root")

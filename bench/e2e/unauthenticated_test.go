@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 	"tandem/wire"
 )
 
@@ -94,6 +95,7 @@ func visit(address string, v exposedProcess) (net.Conn, error) {
 
 // TestMemoryOfUnauthenticatedConnections measures the memory that each such connection uses.
 func TestMemoryOfUnauthenticatedConnections(t *testing.T) {
+	slow.Test(t, "opens thousands of connections beyond those of TestHostileClients")
 	t.Parallel()
 	cases := []exposedProcess{{"gateway", false, "", false}, {"gateway", false, halfRequest, false},
 		{"gateway", true, "", false}, {"gateway", true, halfHandshake, false}, {"gateway", true, halfRequest, true},
@@ -139,6 +141,7 @@ func TestMemoryOfUnauthenticatedConnections(t *testing.T) {
 // TestGarbageAtEveryPort sends random bytes, TLS to plaintext ports, and plaintext to TLS ports. The process must keep
 // running, and its memory must not grow.
 func TestGarbageAtEveryPort(t *testing.T) {
+	slow.Test(t, "opens thousands of connections beyond those of TestHostileClients")
 	t.Parallel()
 	hello := halfHandshake + strings.Repeat("\x00", 0x1fb) // pad the TLS record to the length that it announces
 	for _, v := range []exposedProcess{{program: "gateway"}, {program: "gateway", certified: true}, {program: "node"},
@@ -255,6 +258,7 @@ func latencies(c *testCluster, clients int, every, during time.Duration) []time.
 //
 // It does not run in parallel, because a gateway that is short of CPU time sheds requests, and none may fail.
 func TestSlowClientsDoNotBlockOthers(t *testing.T) {
+	slow.Test(t, "takes the machine for 20 s")
 	c := startTest(t, 3)
 	c.must(201, "POST", "/api/user/", ada)
 	alone := latencies(c, 20, 40*time.Millisecond, 5*time.Second)

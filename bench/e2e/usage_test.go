@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"tandem/bench/check"
+	"tandem/internal/slow"
 )
 
 // Invalid settings are rejected with their name and what is expected, before anything else happens: bench neither
 // starts a cluster nor waits for a target.
 func TestInvalidSettingsAreRejectedByName(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "file")
@@ -170,6 +172,7 @@ func TestInvalidSettingsAreRejectedByName(t *testing.T) {
 
 // An unresponsive target is retried for the duration of --settle, and bench reports that immediately.
 func TestUnresponsiveTargetIsReportedImmediately(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	args := []string{"run", "--target", "http://127.0.0.1:1", "--settle", "1200ms", "--out", t.TempDir()}
 	code, text := runBench(t, args...)

@@ -8,6 +8,7 @@ import (
 	"tandem/bench/load"
 	"tandem/bench/target"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
@@ -63,6 +64,7 @@ func TestVerifyFindsAMissingIndexRecord(t *testing.T) {
 }
 
 func TestVerifyComparesAttributesAndTimes(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	for name, spoil := range map[string]func(*shard.Record){
 		"nothing":    func(*shard.Record) {},

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"tandem/bench/check"
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -101,6 +102,7 @@ func awaitPort(t *testing.T, addr string) {
 
 // A session, the proxy that it goes through, a tap on its traffic and a replay of the capture all agree.
 func TestWireTools(t *testing.T) {
+	slow.Test(t, "tests bench itself")
 	t.Parallel()
 	c := startWithoutFailover(t, 3) // the test counts frames, so db-0 must stay the leader
 	way := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1))
