@@ -97,7 +97,7 @@ func surveyedUser(id string) string {
 }
 
 // exchanges are the requests of a survey, in order, each with the status that shows that a build supports it. They
-// leave no user behind, but two indexes and a unique constraint. Each follows the user docs. Add entries when a
+// leave no user behind, but two indexes, a unique constraint and an erasure. Each follows the user docs. Add entries when a
 // release has a new route; the recorded list depends on the existing ones.
 var exchanges = []struct {
 	method, path, header, body string
@@ -151,6 +151,7 @@ var exchanges = []struct {
 	{"GET", "/api/user/count?filter=attributes.role=admin", "", "", 200},
 	{"GET", "/api/user?filter=name=", "", "", 400},
 	{"GET", "/api/user?filter=starts_with(name,%22A%22)%20ends_with(email,%22.org%22)", "", "", 200},
+	{"GET", "/api/user?filter=group=7%20OR%208", "", "", 400},
 	{"GET", "/api/user?filter=group=7%20OR%208&strict=false", "", "", 200},
 	{"GET", "/api/user?filter=group=7%20OR%208&strict=true", "", "", 400},
 	{"GET", "/api/user/count?filter=id=a%20OR%20id=b&order_by=name&limit=1", "", "", 200},
@@ -169,7 +170,18 @@ var exchanges = []struct {
 	{"GET", "/api/user?attributes.plan=pro", "", "", 200},
 	{"GET", "/api/user?attributes.plan=pro&scan=false", "", "", 400},
 	{"GET", "/api/user/count?attributes.plan=pro&scan=false", "", "", 400},
+	{"PATCH", "/api/user/a", "", `{"increment":{"attributes.credits":5},"add":{"attributes.tags":["x","y"]}}`, 200},
+	{"PATCH", "/api/user/a?if=attributes.credits=5", "", `{"remove":{"attributes.tags":["x"]}}`, 200},
+	{"PUT", "/api/user/a?if=attributes.credits=6", "", `{"group":6}`, 412},
+	{"PUT", "/api/user/?if=group=7%20OR%208", "", `{"id":"a","group":6}`, 400},
+	{"DELETE", "/api/user/a?if=group=7%20OR%208&strict=false", "", "", 412},
 	{"POST", "/admin/loss", "", `{"dryRun":true}`, 200},
+	{"POST", "/admin/one-disk", "", "", 200},
+	{"PUT", "/admin/erasures/c", "", "", 204},
+	{"GET", "/admin/erasures", "", "", 200},
+	{"GET", "/admin/erasures?shard=15&after=0.0", "", "", 200}, // the shard of c
+	{"DELETE", "/admin/token-requirement", "", "", 204},
+	{"DELETE", "/admin/nodes/db-1", "", "", 409},
 	{"DELETE", "/api/user/a", "", "", 204},
 	{"DELETE", "/api/user/b/", "", "", 204},
 	{"DELETE", "/api/user/a", "", "", 404},

@@ -120,7 +120,8 @@ func addExports(found offers, p *types.Package) {
 	}
 }
 
-// typeText writes a type without the names of parameters and results, which callers do not depend on.
+// typeText writes a type without the names of parameters and results, which callers do not depend on. Nor do they
+// depend on the directory of another package of this module: importPackage checks the paths that they may import.
 func typeText(t types.Type, p *types.Package) string {
 	if f, ok := t.(*types.Signature); ok {
 		unnamed := func(list *types.Tuple) *types.Tuple {
@@ -133,5 +134,10 @@ func typeText(t types.Type, p *types.Package) string {
 		t = types.NewSignatureType(nil, nil, nil, unnamed(f.Params()), unnamed(f.Results()), f.Variadic())
 	}
 
-	return types.TypeString(t, types.RelativeTo(p))
+	return types.TypeString(t, func(other *types.Package) string {
+		if other != p && strings.HasPrefix(other.Path(), "tandem/") {
+			return other.Name()
+		}
+		return types.RelativeTo(p)(other)
+	})
 }
