@@ -25,7 +25,8 @@ func TestSavedBackupsRestore(t *testing.T) {
 	const saved = "../bench/testdata/saved/"
 	dirs := []string{saved + "backup-format-1-9d73a358", saved + "backup-format-2-fc060840",
 		saved + "backup-format-3-00331e70", saved + "backup-format-3-9a4e891a", saved + "backup-format-3-457cfbfe",
-		saved + "backup-format-3-cabe7a33", saved + "backup-format-3-1fc2b949", saved + "backup-format-3-d733f522"}
+		saved + "backup-format-3-cabe7a33", saved + "backup-format-3-1fc2b949", saved + "backup-format-3-d733f522",
+		saved + "backup-format-4-5d7713ef"}
 	for format := 1; format <= manifest.Format; format++ {
 		dirs = append(dirs, fmt.Sprint(saved, "backup-format-", format))
 	}
@@ -72,7 +73,8 @@ func TestSavedBackupsRestore(t *testing.T) {
 				return 0
 			})
 			expectRun(t, 0, "restored and verified", "restore", dir, "--at", state.At, "--gateway", gateway)
-			if _, marked := marks.Load("pin"); marked != strings.Contains(dir, "format-3") {
+			hasPin := strings.Contains(dir, "format-3") || strings.HasSuffix(dir, "5d7713ef")
+			if _, marked := marks.Load("pin"); marked != hasPin {
 				t.Errorf("%s: the attribute pin was made private: %t", dir, marked)
 			}
 

@@ -24,6 +24,7 @@ var (
 	savedDense   = indexedRelease{9, "format-9", savedLayouts[9], "backup-format-3-cabe7a33", 35}
 	savedSparse  = indexedRelease{10, "format-10", savedLayouts[10], "backup-format-3-1fc2b949", 38}
 	savedResized = indexedRelease{10, "format-10-d733f522", shard.Layout{Nodes: 4, Shards: 10}, "backup-format-3-d733f522", 36}
+	savedErased  = indexedRelease{11, "format-11", savedLayouts[11], "backup-format-4-5d7713ef", 42}
 )
 
 // Without db-1's directory, the last changes to the indexed fields of the shards that it led are only in db-0's
@@ -33,8 +34,9 @@ func TestSavedFormat9KeepsFieldIndexes(t *testing.T) {
 	checkSavedFieldIndexes(t, savedDense)
 }
 
-// checkSavedFieldIndexes starts a release's saved cluster, with and without db-1's directory.
-func checkSavedFieldIndexes(t *testing.T, r indexedRelease) {
+// checkSavedFieldIndexes starts a release's saved cluster, with and without db-1's directory. Further checks
+// run last, and may change the users.
+func checkSavedFieldIndexes(t *testing.T, r indexedRelease, further ...func(*testing.T, *testCluster)) {
 	for name, losesLeader := range map[string]bool{"all nodes": false, "without db-1": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -61,25 +63,33 @@ func checkSavedFieldIndexes(t *testing.T, r indexedRelease) {
 			}
 			c.hasSavedConstraints(t, users, 2)
 			c.acceptsSavedETag(t, users["u1"])
+			for _, checkMore := range further {
+				checkMore(t, c)
+			}
 		})
 	}
 }
 
-func TestSavedBackupRestoresFieldIndexes(t *testing.T) {
+func TestOlderSavedBackupsRestoreFieldIndexes(t *testing.T) {
 	t.Parallel()
 	for _, r := range []indexedRelease{savedDense, savedSparse, savedResized} {
 		t.Run(r.backup, func(t *testing.T) {
 			t.Parallel()
-			saved, _ := unpackArchive(t, r.archive, r.layout)
-			lists := (&testCluster{plan: saved}).savedResponses(t, "restored.json")
-
-			plan := planTest(t, 3)
-			plan.Shards = saved.Shards // a list without an order goes by shard
-			c := startPlan(t, plan)
-			c.mustTandem("restore", "../testdata/saved/"+r.backup)
-			c.servesFromIndexes(t, lists)
+			checkRestoredFieldIndexes(t, r)
 		})
 	}
+}
+
+// checkRestoredFieldIndexes restores a release's saved backup into a new cluster.
+func checkRestoredFieldIndexes(t *testing.T, r indexedRelease) {
+	saved, _ := unpackArchive(t, r.archive, r.layout)
+	lists := (&testCluster{plan: saved}).savedResponses(t, "restored.json")
+
+	plan := planTest(t, 3)
+	plan.Shards = saved.Shards // a list without an order goes by shard
+	c := startPlan(t, plan)
+	c.mustTandem("restore", "../testdata/saved/"+r.backup)
+	c.servesFromIndexes(t, lists)
 }
 
 // servesFromIndexes checks that the replicas' indexes match their users, and then is hasLists for queries that an

@@ -42,7 +42,8 @@ type savedUser struct {
 
 // savedLayouts has the size of each saved cluster, by data format. It is never modified.
 var savedLayouts = map[int]shard.Layout{2: {Nodes: 3, Shards: 6}, 5: {Nodes: 3, Shards: 6}, 6: {Nodes: 4, Shards: 10},
-	7: {Nodes: 3, Shards: 6}, 8: {Nodes: 3, Shards: 6}, 9: {Nodes: 3, Shards: 6}, 10: {Nodes: 3, Shards: 6}}
+	7: {Nodes: 3, Shards: 6}, 8: {Nodes: 3, Shards: 6}, 9: {Nodes: 3, Shards: 6}, 10: {Nodes: 3, Shards: 6},
+	11: {Nodes: 3, Shards: 9}}
 
 // unpackSaved unpacks the saved cluster of a data format, and returns a plan that starts it, and its users by id.
 func unpackSaved(t *testing.T, format int) (dev.Plan, map[string]savedUser) {
@@ -297,12 +298,12 @@ func migrateThroughKills(t *testing.T, plan dev.Plan, i int) {
 
 func TestTheLastReleaseNeedsNoMigration(t *testing.T) {
 	t.Parallel()
-	plan, _ := unpackArchive(t, savedResized.archive, savedResized.layout)
+	plan, _ := unpackArchive(t, savedErased.archive, savedErased.layout)
 
 	for i, name := range plan.Names {
 		out, err := migrateNode(plan, i)
 		format, _ := store.CheckFormat(filepath.Join(plan.Dir, name))
-		if err != nil || !strings.Contains(out, "nothing to do") || format != savedResized.format {
+		if err != nil || !strings.Contains(out, "nothing to do") || format != savedErased.format {
 			t.Errorf("%s: got format %d and error %v, want nothing to do: %s", name, format, err, out)
 		}
 	}
