@@ -22,7 +22,8 @@ func siteRelease(t *testing.T) string {
 	succeed(t, err)
 	commit := regexp.MustCompile(`(?m)^RELEASE := (\w+)$`).FindSubmatch(makefile)[1]
 
-	bin, _ := filepath.Abs(fmt.Sprintf("../../bin/release-%s/bin", commit))
+	bin, err := filepath.Abs(fmt.Sprintf("../../bin/release-%s/bin", commit))
+	succeed(t, err)
 	if _, err := os.Stat(bin + "/node"); err != nil {
 		t.Skip("needs make build-release")
 	}

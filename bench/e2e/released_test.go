@@ -74,7 +74,8 @@ func TestReleasedInterfacesAreKept(t *testing.T) {
 	}
 }
 
-// TestRecordRelease writes the list of the release that -released.record names.
+// TestRecordRelease writes the list of the release that -released.record names. It cannot run in parallel, because it
+// sets environment variables.
 func TestRecordRelease(t *testing.T) {
 	if *recordRelease == "" {
 		t.Skip("run at a release, with -released.record")

@@ -4,12 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/internal/slow"
 	"tandem/wire/api"
 )
 
 // Without db-1's directory, the last changes to the nested attributes of the shards that it led are only in db-0's
 // suffixes.
 func TestSavedFormat10KeepsNestedAndSparseIndexes(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	checkSavedFieldIndexes(t, savedSparse)
 }
@@ -17,6 +19,7 @@ func TestSavedFormat10KeepsNestedAndSparseIndexes(t *testing.T) {
 // Without db-1's directory, the last changes to the shards that it led, also to private attributes, are only in the
 // suffixes of db-3, which was added.
 func TestSavedProtocol11KeepsIndexesAndPrivateAttributesAfterAResize(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	checkSavedFieldIndexes(t, savedResized)
 }

@@ -14,6 +14,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/cli/dev"
+	"tandem/internal/slow"
 )
 
 // startSaved starts a saved cluster that has indexes, events and witnesses' suffixes, and may have been resized. It
@@ -28,6 +29,7 @@ func startSaved(t *testing.T, plan dev.Plan) *testCluster {
 }
 
 func TestSavedFormat6Opens(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	plan, users := unpackSaved(t, 6)
 	c := startSaved(t, plan)
@@ -41,6 +43,7 @@ func TestSavedFormat6Opens(t *testing.T) {
 
 // db-1 led two shards whose backups were down. Without its directory, their last writes are only in db-3's suffixes.
 func TestSavedSuffixesReplaceALostLeader(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	for _, recovers := range []bool{false, true} {
 		t.Run(fmt.Sprint("recover=", recovers), func(t *testing.T) {
@@ -73,9 +76,7 @@ func (c *testCluster) hasSavedIndexes(t *testing.T, users map[string]savedUser) 
 	delete(want, "email=") // an empty email cannot be searched for
 
 	for query, ids := range want {
-		path := "/api/user?limit=100&" + query
-		c.eventually(200, "GET", path, "") // a rebuilt replica may still be building its indexes
-		got, _ := c.pageOf(path)
+		got, _ := c.pageOf("/api/user?limit=100&" + query)
 		slices.Sort(got)
 		if slices.Sort(ids); !slices.Equal(got, ids) {
 			t.Errorf("%s: got %v, want %v", query, got, ids)

@@ -11,9 +11,11 @@ import (
 
 	"tandem/bench/check"
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 )
 
 func TestSavedFormat7Opens(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	plan, users := unpackSaved(t, 7)
 	c := startSaved(t, plan)
@@ -29,6 +31,7 @@ func TestSavedFormat7Opens(t *testing.T) {
 
 // Without db-1's directory, the last users and reservations of the shards that it led are only in db-0's suffixes.
 func TestSavedSuffixesKeepAttributesAndReservations(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	plan, users := unpackSaved(t, 7)
 	succeed(t, os.RemoveAll(filepath.Join(plan.Dir, "db-1")))

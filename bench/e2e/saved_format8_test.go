@@ -4,11 +4,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"tandem/internal/slow"
 )
 
 // The cluster has healed the loss of db-2, which now returns. The other nodes' WALs end with overlapping writes after a
 // gap, which were never acknowledged and must not appear.
 func TestSavedFormat8Opens(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	plan, users := unpackSaved(t, 8)
 	if saved := (&testCluster{plan: plan}); !saved.hasGap(0) || !saved.hasGap(1) {
@@ -28,6 +31,7 @@ func TestSavedFormat8Opens(t *testing.T) {
 
 // Without db-1's directory, the last users and reserved elements of the shards that it led are only in db-0's suffixes.
 func TestSavedProtocol8KeepsUniqueElements(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	for name, losesLeader := range map[string]bool{"all nodes": false, "without db-1": true} {
 		t.Run(name, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"tandem/bench/check"
+	"tandem/internal/slow"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/wire/api"
@@ -30,6 +31,7 @@ var (
 // Without db-1's directory, the last changes to the indexed fields of the shards that it led are only in db-0's
 // suffixes.
 func TestSavedFormat9KeepsFieldIndexes(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	checkSavedFieldIndexes(t, savedDense)
 }
@@ -71,6 +73,7 @@ func checkSavedFieldIndexes(t *testing.T, r indexedRelease, further ...func(*tes
 }
 
 func TestOlderSavedBackupsRestoreFieldIndexes(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	for _, r := range []indexedRelease{savedDense, savedSparse, savedResized} {
 		t.Run(r.backup, func(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"tandem/internal/slow"
 )
 
 // startSavedProtocol6 starts the cluster that 00331e70 saved, without the directories of the lost nodes. It has zones,
@@ -25,6 +27,7 @@ func startSavedProtocol6(t *testing.T, lost ...string) (*testCluster, map[string
 }
 
 func TestSavedProtocol6Opens(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	c, users := startSavedProtocol6(t)
 
@@ -39,6 +42,7 @@ func TestSavedProtocol6Opens(t *testing.T) {
 }
 
 func TestSavedSuffixesKeepPrivateAttributesAndOptions(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	c, users := startSavedProtocol6(t, "db-1")
 
@@ -47,10 +51,18 @@ func TestSavedSuffixesKeepPrivateAttributesAndOptions(t *testing.T) {
 	c.hasSavedConstraints(t, users, 2)
 }
 
-// The users are deleted first, because a constraint could also keep a line with another id from creating a second user.
-func TestSavedImportsDeriveTheSameIDs(t *testing.T) {
+func TestSavedImportsAndEditableExportsStillApply(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	c, users := startSavedProtocol6(t)
+
+	c.appliesOnlySavedEdits(t, users)
+	c.derivesSavedIDs(t, users)
+}
+
+// derivesSavedIDs checks that the release's imports give the same users again. It deletes them first, because a
+// constraint could also keep a line with another id from creating a second user.
+func (c *testCluster) derivesSavedIDs(t *testing.T, users map[string]savedUser) {
 	want := c.exportedUsers()
 
 	for id := range users {
@@ -71,11 +83,8 @@ func TestSavedImportsDeriveTheSameIDs(t *testing.T) {
 	}
 }
 
-// After the export, u21 was changed and u22 was deleted.
-func TestSavedEditableExportsApplyOnlyTheirEdits(t *testing.T) {
-	t.Parallel()
-	c, users := startSavedProtocol6(t)
-
+// appliesOnlySavedEdits imports the release's editable exports, after which u21 was changed and u22 was deleted.
+func (c *testCluster) appliesOnlySavedEdits(t *testing.T, users map[string]savedUser) {
 	c.mustTandem(c.savedImport("editable.csv")...)
 	c.mustTandem(c.savedImport("editable.xlsx")...)
 	c.hasSavedUsers(t, users)
@@ -87,6 +96,9 @@ func TestSavedEditableExportsApplyOnlyTheirEdits(t *testing.T) {
 
 	const read = "/api/user?id=u1&id=u21&id=u22"
 	want := strings.Replace(c.eventually(200, "GET", read, "").body, "Zoë 1", "Edited", 1)
+	if !strings.Contains(want, "Edited") {
+		t.Fatalf("u1 lacks the name that the edit replaces: %s", want)
+	}
 	out, err := c.tandemCommand(c.savedImport("edited.csv")...).CombinedOutput()
 	if fmt.Sprint(err) != "exit status 1" || !strings.Contains(string(out), "2 rejected") {
 		t.Errorf("got %s (error: %v), want two rejected rows", out, err)

@@ -28,6 +28,7 @@ import (
 	"tandem/bench/workload"
 	"tandem/cli/dev"
 	"tandem/gateway/gatewaytest"
+	"tandem/internal/slow"
 	"tandem/node/store"
 	"tandem/shard"
 )
@@ -155,31 +156,34 @@ func (c *testCluster) hasSavedUsers(t *testing.T, want map[string]savedUser) {
 	}
 }
 
-// batchLine sends a batch of one line, and returns its status and ETag.
+// batchLine sends a batch of one line until its shard is available, and returns the line's status and ETag.
 func (c *testCluster) batchLine(t *testing.T, line string) (status int, etag string) {
 	t.Helper()
 	var result struct {
 		Status int
 		ETag   string
 	}
-	got := c.must(200, "POST", "/api/user/batch", line, "Content-Type", "application/x-ndjson")
-	if err := json.Unmarshal([]byte(got.body), &result); err != nil {
-		t.Fatalf("decode the batch result: %v; body %q", err, got.body)
+	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
+		got := c.eventually(200, "POST", "/api/user/batch", line, "Content-Type", "application/x-ndjson")
+		if err := json.Unmarshal([]byte(got.body), &result); err != nil {
+			t.Fatalf("decode the batch result: %v; body %q", err, got.body)
+		}
+		if result.Status != http.StatusServiceUnavailable || time.Now().After(end) {
+			return result.Status, result.ETag
+		}
 	}
-
-	return result.Status, result.ETag
 }
 
 // acceptsSavedETag checks that a saved ETag is still a valid precondition, once.
 func (c *testCluster) acceptsSavedETag(t *testing.T, saved savedUser) {
 	t.Helper()
-	if got := c.must(200, "GET", "/api/user/"+saved.User.ID, ""); got.header.Get("ETag") != saved.ETag {
+	if got := c.eventually(200, "GET", "/api/user/"+saved.User.ID, ""); got.header.Get("ETag") != saved.ETag {
 		t.Errorf("got ETag %s, want %s", got.header.Get("ETag"), saved.ETag)
 	}
 
 	update := fmt.Sprintf(`{"id":%q,"group":1}`, saved.User.ID)
-	c.must(200, "PUT", "/api/user/", update, "If-Match", saved.ETag)
-	c.must(412, "PUT", "/api/user/", update, "If-Match", saved.ETag)
+	c.eventually(200, "PUT", "/api/user/", update, "If-Match", saved.ETag)
+	c.eventually(412, "PUT", "/api/user/", update, "If-Match", saved.ETag)
 }
 
 type fileState struct {
@@ -218,59 +222,73 @@ func directoryContents(t *testing.T, dirs ...string) map[string]fileState {
 	return contents
 }
 
-// oldArchives has the size of each saved cluster that needs a migration. It is never modified.
-var oldArchives = map[string]shard.Layout{"format-2": savedLayouts[2], "format-5": savedLayouts[5],
+// oldArchives has the size of each saved cluster that needs a migration, except the oldest. It is never modified.
+var oldArchives = map[string]shard.Layout{"format-5": savedLayouts[5],
 	"format-6": savedLayouts[6], "format-7": savedLayouts[7], "format-7-00331e70": savedLayouts[7],
 	"format-8": savedLayouts[8], "format-8-457cfbfe": savedLayouts[8], "format-9": savedLayouts[9],
 	"format-10": savedLayouts[10]}
 
-// In every archive, db-2 was down during the last writes, so the other nodes can serve without it.
+func TestTheOldestClusterMigratesWithANodeMissing(t *testing.T) {
+	t.Parallel()
+	migrateWithANodeMissing(t, "format-2", savedLayouts[2])
+}
+
 func TestEveryOldClusterMigratesWithANodeMissing(t *testing.T) {
+	slow.Test(t, "opens the saved data of an older release")
 	t.Parallel()
 	for name, layout := range oldArchives {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const missing = 2
-			plan, users := unpackArchive(t, name, layout)
-
-			var processes []dev.Process
-			t.Cleanup(func() { dev.StopProcesses(processes, dev.StopGrace) })
-			for i, argv := range dev.Commands(plan) {
-				if i == missing {
-					continue
-				}
-				if i < plan.Nodes {
-					isRefusedUnmigrated(t, plan, i)
-					migrateThroughKills(t, plan, i)
-				}
-				p, err := dev.Launch(plan.Dir, fmt.Sprint("first-", i), argv)
-				succeed(t, err)
-				processes = append(processes, p)
-			}
-
-			c := &testCluster{t: t, plan: plan, client: http.DefaultClient}
-			succeed(t, dev.AwaitGateway(t.Context(), processes[len(processes)-1], plan.HTTP))
-			for id, saved := range users {
-				if got := c.eventually(200, "GET", "/api/user?id="+url.QueryEscape(id), ""); !strings.Contains(got.body, `"id"`) {
-					t.Errorf("without db-2: user %.50v is missing", saved.User)
-				}
-			}
-			dev.StopProcesses(processes, dev.StopGrace)
-
-			isRefusedUnmigrated(t, plan, missing)
-			migrateAll(t, plan)
-			whole := startSaved(t, plan)
-			whole.hasSavedUsers(t, users)
-			whole.acceptsSavedETag(t, users["u1"])
+			migrateWithANodeMissing(t, name, layout)
 		})
 	}
+}
+
+// migrateWithANodeMissing migrates and starts a saved cluster without db-2, and then with it. In every archive, db-2 was
+// down during the last writes, so the other nodes can serve without it.
+func migrateWithANodeMissing(t *testing.T, archive string, layout shard.Layout) {
+	const missing = 2
+	plan, users := unpackArchive(t, archive, layout)
+
+	var processes []dev.Process
+	t.Cleanup(func() { dev.StopProcesses(processes, dev.StopGrace) })
+	for i, argv := range dev.Commands(plan) {
+		if i == missing {
+			continue
+		}
+		if i < plan.Nodes {
+			isRefusedUnmigrated(t, plan, i)
+			migrateThroughKills(t, plan, i)
+		}
+		p, err := dev.Launch(plan.Dir, fmt.Sprint("first-", i), argv)
+		succeed(t, err)
+		processes = append(processes, p)
+	}
+
+	c := &testCluster{t: t, plan: plan, client: &http.Client{Timeout: patience}}
+	succeed(t, dev.AwaitGateway(t.Context(), processes[len(processes)-1], plan.HTTP))
+	for id, saved := range users {
+		if got := c.eventually(200, "GET", "/api/user?id="+url.QueryEscape(id), ""); !strings.Contains(got.body, `"id"`) {
+			t.Errorf("without db-2: user %.50v is missing", saved.User)
+		}
+	}
+	dev.StopProcesses(processes, dev.StopGrace)
+
+	isRefusedUnmigrated(t, plan, missing)
+	migrateAll(t, plan)
+	whole := startSaved(t, plan)
+	whole.hasSavedUsers(t, users)
+	whole.acceptsSavedETag(t, users["u1"])
 }
 
 // isRefusedUnmigrated checks that node i exits and names the migration, and that it leaves the format as it is.
 func isRefusedUnmigrated(t *testing.T, plan dev.Plan, i int) {
 	t.Helper()
 	dir, argv := filepath.Join(plan.Dir, plan.Names[i]), dev.Commands(plan)[i]
-	before, _ := store.CheckFormat(dir)
+	before, err := store.CheckFormat(dir) // the oldest format comes with an error
+	if before == 0 {
+		t.Fatalf("%s has no format (error: %v)", plan.Names[i], err)
+	}
 
 	command := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
 	out, _ := command.CombinedOutput()
@@ -341,7 +359,7 @@ func TestSavedFormat2Migrates(t *testing.T) {
 	t.Parallel()
 	plan, users := unpackSaved(t, 2)
 	migrateAll(t, plan)
-	migrateAll(t, plan)
+	migrateAll(t, plan) // a repeat must do no harm
 
 	c := startPlan(t, plan).judged()
 	c.hasSavedUsers(t, users)
@@ -365,7 +383,7 @@ func TestSavedFormat2Migrates(t *testing.T) {
 	// each replica from the other.
 	legacy := []string{"changes", ".", "..", "largest", "not-utf8"}
 	for _, id := range legacy {
-		got := c.must(200, "PUT", "/api/user/", fmt.Sprintf(`{"id":%q,"group":77}`, id), "If-Match", users[id].ETag,
+		got := c.eventually(200, "PUT", "/api/user/", fmt.Sprintf(`{"id":%q,"group":77}`, id), "If-Match", users[id].ETag,
 			"Accept-Encoding", "identity")
 		updated := users[id].User
 		updated.Group = 77
@@ -383,22 +401,22 @@ func TestSavedFormat2Migrates(t *testing.T) {
 	c.acceptsSavedETag(t, users["u1"])
 
 	// An oversized user may shrink, but not grow again.
-	c.must(200, "PUT", "/api/user/", `{"id":"largest","name":"n"}`)
-	c.must(422, "PUT", "/api/user/", `{"id":"largest","name":"nn"}`)
+	c.eventually(200, "PUT", "/api/user/", `{"id":"largest","name":"n"}`)
+	c.eventually(422, "PUT", "/api/user/", `{"id":"largest","name":"nn"}`)
 
 	unjudged := *c // skip the OpenAPI check: it describes this path as the change feed, not as a user
 	unjudged.judge = gatewaytest.Judge{}
-	unjudged.must(204, "DELETE", "/api/user/changes", "")
-	c.must(204, "DELETE", "/api/user/%2E", "")
-	c.must(204, "DELETE", "/api/user/largest", "")
-	c.must(204, "DELETE", "/api/user/not-utf8", "")
+	unjudged.eventually(204, "DELETE", "/api/user/changes", "")
+	c.eventually(204, "DELETE", "/api/user/%2E", "")
+	c.eventually(204, "DELETE", "/api/user/largest", "")
+	c.eventually(204, "DELETE", "/api/user/not-utf8", "")
 	if status, _ := c.batchLine(t, `{"op":"delete","user":{"id":".."}}`); status != 204 {
 		t.Errorf(`deleting ".." in a batch: got status %d, want 204`, status)
 	}
-	if got := c.must(200, "GET", "/api/user?id="+strings.Join(legacy, "&id="), ""); got.body != "[]\n" {
+	if got := c.eventually(200, "GET", "/api/user?id="+strings.Join(legacy, "&id="), ""); got.body != "[]\n" {
 		t.Errorf("deleted users are still listed: %.200s", got.body)
 	}
-	unjudged.must(422, "DELETE", "/api/user/changes", "")
+	unjudged.eventually(422, "DELETE", "/api/user/changes", "")
 	c.must(422, "POST", "/api/user/", `{"id":"changes","name":"n","email":"e","group":1}`)
 }
 
@@ -441,7 +459,7 @@ func TestStaleMigratedReplicaNeverServes(t *testing.T) {
 	}
 
 	for _, p := range processes {
-		_ = p.Cmd.Process.Kill()
+		succeed(t, p.Cmd.Process.Kill())
 		<-p.Gone
 	}
 	startPlan(t, plan).hasSavedUsers(t, users)

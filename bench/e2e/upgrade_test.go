@@ -27,8 +27,10 @@ func TestUpgradeFailsIfTheNewBinaryRejectsTheData(t *testing.T) {
 	broken := standIns(t, `[ "$1" = --version ] || { echo unknown data format; exit 1; }`)
 	out := t.TempDir()
 
+	// The checks wait for the dead node until --settle ends. It also limits the set-up, so it must outlast a request
+	// that takes the gateway's whole deadline.
 	code, text := runBench(t, "upgrade", "--from", binaries, "--bin", broken, "--out", out, "--records", "50",
-		"--rate", "50", "--settle", "3s", "--quiet")
+		"--rate", "50", "--settle", "10s", "--quiet")
 	if code != check.ExitWrong || !strings.Contains(text, "unknown data format") {
 		t.Errorf("got exit code %d, want ExitWrong and the new binary's error: %s", code, text)
 	}
