@@ -59,7 +59,7 @@ BASE :=
 TLS :=
 RESULTS := results
 # The last release, which is the only one that supports a rolling upgrade to this build.
-RELEASE := d733f522
+RELEASE := 5d7713ef
 ARCH := arm64
 PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
