@@ -43,11 +43,12 @@ func awaitGauge(t *testing.T, registry *prometheus.Registry, name string, holds 
 func is(want float64) func(float64) bool { return func(v float64) bool { return v == want } }
 
 func TestAnOperationIsFollowedOnlyWhileItRuns(t *testing.T) {
+	t.Parallel()
 	nodes, state := fake.StartTextCluster(t)
 	added := fake.StartTextPort(t, "db-3")
 	members := []proc.Member{nodes[0].Member, nodes[1].Member, nodes[2].Member, added.Member}
 
-	r := &router.Router{Config: router.Config{Cluster: "tandem"}, Layout: shard.Layout{Nodes: 3, Shards: fake.TextShards},
+	r := &router.Router{Config: patient, Layout: shard.Layout{Nodes: 3, Shards: fake.TextShards},
 		Book: peer.OpenBook(nil, nil), Views: router.NewViews(router.ViewSet{Changed: make(chan struct{})})}
 	setFourth := func(status shard.SlotStatus) {
 		roster := peer.FoundingRoster(members)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"tandem/gateway/gatewaytest/fake"
+	"tandem/router"
 )
 
 // slowResponse is a response that takes longer than the time between two overviews. It counts its uses.
@@ -19,6 +20,7 @@ func (r slowResponse) MarshalJSON() ([]byte, error) {
 }
 
 func TestClientsShareASlowOverview(t *testing.T) {
+	t.Parallel()
 	monitor, r := monitorAtRisk(t)
 	slow := slowResponse{&atomic.Int64{}}
 	fake.SetScript(fake.Script{"COPIES": slow}, r.fourth)
@@ -40,7 +42,7 @@ func TestClientsShareASlowOverview(t *testing.T) {
 }
 
 func TestTheQueriesOfAnOverviewShareADeadline(t *testing.T) {
-	cluster := hurried(newRemovalRig(t, true).cluster, nil)
+	cluster := hurried(Cluster{Router: &router.Router{}}, nil)
 	if got := allow(cluster, time.Minute, 0); got > 3*queryTimeout {
 		t.Errorf("got the timeout %v, want at most %v", got, 3*queryTimeout)
 	}

@@ -20,6 +20,9 @@ import (
 	"tandem/wire/textapi"
 )
 
+// patient configures a router whose queries of the nodes outlast a stall of this machine.
+var patient = router.Config{Cluster: "tandem", DialTimeout: fake.MaxWait}
+
 // removalRig is a healthy cluster of three nodes, and the node db-3, which has nothing. db-0 leads the shards 0 and 3,
 // and db-1 is their backup.
 type removalRig struct {
@@ -47,7 +50,7 @@ func newRemovalRig(t *testing.T, leaving bool) removalRig {
 		set.Removed = []shard.Slot{slot}
 	}
 
-	r := &router.Router{Config: router.Config{Cluster: "tandem"}, Layout: shard.Layout{Nodes: 3, Shards: fake.TextShards},
+	r := &router.Router{Config: patient, Layout: shard.Layout{Nodes: 3, Shards: fake.TextShards},
 		Book: peer.OpenBook(nil, nil), Views: router.NewViews(set)}
 
 	return removalRig{Cluster{Router: r}, nodes, fourth}

@@ -27,7 +27,7 @@ func TestARestartingJoinerIsAskedAgain(t *testing.T) {
 		}
 	}()
 
-	links := &router.Router{Book: peer.OpenBook(nil, nil), Views: router.NewViews(router.ViewSet{})}
+	links := &router.Router{Config: patient, Book: peer.OpenBook(nil, nil), Views: router.NewViews(router.ViewSet{})}
 	slot := shard.Slot{Name: "db-3", Address: listener.Addr().String(), Status: shard.SlotJoining}
 	if r := queryMember(Cluster{Router: links}, slot); r.err != nil {
 		t.Errorf("got the error %v, want the second response", r.err)
