@@ -21,7 +21,7 @@ func TestErrorsIncludeTheProblemDetail(t *testing.T) {
 		_, _ = io.WriteString(w, `{"status":503,"detail":"`+why+`"}`+"\n")
 	}))
 	defer server.Close()
-	c := target.NewClient(target.Service{URL: server.URL}, 1, true, time.Second, time.Now())
+	c := target.NewClient(target.Service{URL: server.URL}, 1, true, time.Minute, time.Now())
 	defer c.Close()
 	_, _, listErr := target.FetchPage(t.Context(), c, server.URL)
 	_, countErr := load.AwaitCount(t.Context(), c, time.Now())

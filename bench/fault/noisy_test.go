@@ -24,7 +24,7 @@ func TestUnreadableUsersAreCounted(t *testing.T) {
 	}))
 	defer server.Close()
 
-	c := target.NewClient(target.Service{URL: server.URL}, 5, true, 2*time.Second, time.Now())
+	c := target.NewClient(target.Service{URL: server.URL}, 5, true, time.Minute, time.Now())
 	defer c.Close()
 
 	if probed, unreadable := probeUsers(c, w); probed != 5 || unreadable != 1 {

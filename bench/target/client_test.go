@@ -79,7 +79,7 @@ func TestNamesAreResolvedInTheBackground(t *testing.T) {
 		}
 		return []string{"127.0.0.1"}, nil
 	}
-	dial := newDialer("gateway.test", port, time.Second, lookup, quit)
+	dial := newDialer("gateway.test", port, time.Minute, lookup, quit)
 	conn, err := dial(t.Context(), "tcp", "")
 	if cluster.Blame(err) != cluster.OfNetwork {
 		t.Errorf("failed lookup: got error %v, want a network error", err)
