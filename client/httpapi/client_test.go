@@ -259,6 +259,7 @@ func TestAListOfGatewaysIsTriedInOrder(t *testing.T) {
 }
 
 func TestASilentHTTP2ConnectionIsNotUsedAgain(t *testing.T) {
+	t.Parallel()
 	var first atomic.Value
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		first.CompareAndSwap(nil, r.RemoteAddr)

@@ -93,6 +93,7 @@ func followAll(t *testing.T, q FeedQuery, gateways ...Client) (got followed) {
 }
 
 func TestFollowOutlastsAnyResponseOnceConnected(t *testing.T) {
+	t.Parallel()
 	for name, trouble := range map[string]http.HandlerFunc{
 		"404":             http.NotFound,
 		"400":             responding(400, "<html>"),
@@ -140,6 +141,7 @@ func TestFollowRejectsARedirectThatDropsTheToken(t *testing.T) {
 }
 
 func TestFollowLeavesASilentGateway(t *testing.T) {
+	t.Parallel()
 	for name, begin := range map[string]http.HandlerFunc{
 		"before the headers": func(http.ResponseWriter, *http.Request) {},
 		"in a batch": func(w http.ResponseWriter, r *http.Request) {
@@ -160,6 +162,7 @@ func TestFollowLeavesASilentGateway(t *testing.T) {
 }
 
 func TestFirstConnectionFailsAtOnceUnlessPersistent(t *testing.T) {
+	t.Parallel()
 	for want, trouble := range map[string]http.HandlerFunc{
 		"no gateway at":         http.NotFound,
 		"--token-file":          responding(401, `{"detail":"unknown token"}`),
