@@ -41,8 +41,8 @@ func surveySources(t *testing.T, source string) offers {
 		return err
 	}))
 
-	for _, name := range []string{"client", "client/clienttest", "client/httpapi"} {
-		addExports(found, importPackage(t, source, "tandem/"+name))
+	for _, p := range importPackages(t, source, "tandem/client", "tandem/client/clienttest", "tandem/client/httpapi") {
+		addExports(found, p)
 	}
 
 	return found
@@ -67,22 +67,27 @@ func addLiterals(found offers, file *ast.File) {
 	})
 }
 
-// importPackage compiles a package of the module in a directory, and returns its types.
-func importPackage(t *testing.T, source, path string) *types.Package {
-	open := func(path string) (io.ReadCloser, error) {
-		list := exec.Command("go", "list", "-export", "-f", "{{.Export}}", path)
-		list.Dir = source
-		out, err := list.Output()
-		if err != nil {
-			return nil, err
-		}
-		return os.Open(strings.TrimSpace(string(out)))
-	}
-
-	p, err := importer.ForCompiler(token.NewFileSet(), "gc", open).Import(path)
+// importPackages compiles packages of the module in a directory, and returns their types.
+func importPackages(t *testing.T, source string, paths ...string) (packages []*types.Package) {
+	list := exec.Command("go", append([]string{"list", "-export", "-f", "{{.ImportPath}} {{.Export}}"}, paths...)...)
+	list.Dir = source
+	out, err := list.Output()
 	succeed(t, err)
 
-	return p
+	exports := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		exports[path] = file
+	}
+	open := func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }
+
+	for _, path := range paths {
+		p, err := importer.ForCompiler(token.NewFileSet(), "gc", open).Import(path)
+		succeed(t, err)
+		packages = append(packages, p)
+	}
+
+	return packages
 }
 
 // addExports adds a package's exported names with their types, and the fields and methods of its types.
@@ -121,7 +126,7 @@ func addExports(found offers, p *types.Package) {
 }
 
 // typeText writes a type without the names of parameters and results, which callers do not depend on. Nor do they
-// depend on the directory of another package of this module: importPackage checks the paths that they may import.
+// depend on the directory of another package of this module: importPackages checks the paths that they may import.
 func typeText(t types.Type, p *types.Package) string {
 	if f, ok := t.(*types.Signature); ok {
 		unnamed := func(list *types.Tuple) *types.Tuple {
