@@ -48,20 +48,19 @@ func listedCommands(t *testing.T, bin, program string) []string {
 	return names
 }
 
-// readFlags returns the table rows of the flags of every command, by command.
-func readFlags(t *testing.T) map[string][]string {
-	rows := map[string][]string{}
+func TestEveryCommandListsItsFlags(t *testing.T) {
+	t.Parallel()
+	succeed(t, buildAll())
+
 	for _, program := range []string{"gateway", "node", "bench"} {
 		names := listedCommands(t, binaries, program)
 		if len(names) == 1 {
 			t.Fatalf("%s --help lists no commands", program)
 		}
-
 		for _, name := range names {
-			rows[name] = flagRows(t, helpOf(t, name))
+			flagRows(t, helpOf(t, name)) // fails the test if it finds none
 		}
 	}
-	return rows
 }
 
 // flagRows returns a table row for each flag in a help text, except --help and --version.
@@ -170,7 +169,11 @@ func TestSettingsPage(t *testing.T) {
 		t.Fatalf("%s does not have the line %s", path, generatedMark)
 	}
 
-	want := renderFlags(readFlags(t))
+	rows := map[string][]string{}
+	for _, name := range servers {
+		rows[name] = flagRows(t, helpOf(t, name))
+	}
+	want := renderFlags(rows)
 	if *updateSettings {
 		if err := os.WriteFile(path, []byte(written+generatedMark+want), 0o644); err != nil {
 			t.Fatal(err)
