@@ -14,9 +14,10 @@ import (
 )
 
 // When two services are compared, the table and the HTML page show which one is slower.
+//
+// It does not run in parallel, because other tests could delay the quick service by more than the difference.
 func TestTwoServicesSideBySide(t *testing.T) {
 	slow.Test(t, "tests bench itself")
-	t.Parallel()
 	const late = 30 * time.Millisecond
 	quick, slow, dir := &fakeStore{}, &fakeStore{wait: func(int) { time.Sleep(late) }}, t.TempDir()
 	code, text := runBench(t, "compare", quick.serve(t), slow.serve(t), "--rate", "100", "--duration", "1s", "--rounds", "2",
