@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -329,17 +330,22 @@ func TestUnknownOutcomeIsNotIncorrect(t *testing.T) {
 // It does not run in parallel, because real stalls would mix with the planted one.
 func TestGeneratorLagIsReported(t *testing.T) {
 	slow.Test(t, "tests bench itself")
-	slept := make(chan int, 1)
-	slept <- 0
+	// The first update shows that the run phase has begun. The stall then hits both the scheduler and the stall watcher.
+	var stallEnd atomic.Pointer[time.Time]
+	f := &fakeStore{inject: func(_ *fakeStore, _ int, r *http.Request) string {
+		if r.Method == http.MethodPut {
+			stallEnd.CompareAndSwap(nil, new(time.Now().Add(time.Second)))
+		}
+		return ""
+	}}
 	lagging := rig.Clock{Now: time.Now, Sleep: func(d time.Duration) {
-		n := 1 + <-slept
-		slept <- n
-		if n == 200 || n == 201 || n == 202 { // several calls, to hit both the scheduler and the stall watcher
-			d = 500 * time.Millisecond
+		if end := stallEnd.Load(); end != nil {
+			d = max(d, time.Until(*end))
 		}
 		time.Sleep(d)
 	}}
-	r := against(t, &fakeStore{}, func(j *load.Job) { j.Clock, j.Budget = lagging, 250*time.Millisecond })
+
+	r := against(t, f, func(j *load.Job) { j.Clock, j.Duration, j.Budget = lagging, 2*time.Second, 250*time.Millisecond })
 	if r.Verdict.Code != check.ExitLagged || r.Generator.LongestStall < 400*time.Millisecond ||
 		r.Generator.MaxLag < 300*time.Millisecond {
 		t.Errorf("got %+v and %+v; want ExitLagged, a stall of at least 400 ms and a lag of at least 300 ms",

@@ -97,6 +97,7 @@ func serveForeign(t *testing.T, f *fakeStore) []string {
 	}
 	return []string{"run", "--target", server.URL + "/team/v2", "--ca", filepath.Join(dir, "ca.pem"),
 		"--fields", filepath.Join(dir, "fields.json"), "-H", "X-Tenant: a:b", "--out", dir, "--records", "100",
+		"--connections", "8", // after a stall, more would all begin a handshake, and overlap too many writes to check
 		"--rate", "300", "--duration", "1s", "--budget", "20s", "--timeout", "20s", "--max-stall", "1h"}
 }
 
