@@ -250,9 +250,8 @@ func askPrometheus(t *testing.T, c *testCluster, nodes []string) {
 	}
 	for title, queries := range dashboardQueries(t) {
 		for _, query := range queries {
-			if response := ask(query); !strings.Contains(response, `"value"`) {
-				t.Errorf("panel %s, query %s: got %q, want a value", title, query, response)
-			}
+			// A single scrape of a busy node may lack some series.
+			awaitText(t, "panel "+title+", query "+query, func() (string, error) { return ask(query), nil }, `"value"`)
 		}
 	}
 	for _, query := range alertQueries(t) {

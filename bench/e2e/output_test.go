@@ -44,6 +44,7 @@ func (c *testCluster) startInto(i int, output *os.File) {
 	p.Cmd, p.Gone = exec.Command(argv[0], argv[1:]...), make(chan struct{})
 	p.Cmd.Stdout, p.Cmd.Stderr = output, output
 	p.Cmd.Env = append(os.Environ(), "TANDEM_DRAIN=0s")
+	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // like its peers, because Linux may share CPU time by session
 	succeed(c.t, p.Cmd.Start())
 	output.Close()
 	go func() {
