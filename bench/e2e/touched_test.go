@@ -27,27 +27,35 @@ func (c *testCluster) served() []map[string]uint64 {
 // gateway retried, as happens on a busy machine, are not checked.
 func TestNodesTouched(t *testing.T) {
 	t.Parallel()
-	for _, nodes := range []int{3, 5, 9} {
-		t.Run(fmt.Sprintf("N=%d", nodes), func(t *testing.T) {
-			c := startWithoutFailover(t, nodes) // a failover would change the nodes that are touched
-			half := nodes/2 + 1
-			for i := range uint64(40) {
-				u := workload.MakeUser(7, i)
-				c.touches(t, "create", 2, 2, 201, "POST", "/api/user/", userJSON(u))
-				c.touches(t, "get", 2, 2, 200, "GET", "/api/user/"+u.ID, "")
-				c.touches(t, "update", 2, 2, 200, "PUT", "/api/user/", `{"id":"`+u.ID+`","group":5}`)
-				c.touches(t, "count", 1, half, 200, "GET", "/api/user/count", "")
-				c.touches(t, "list", 1, half, 200, "GET", fmt.Sprintf("/api/user?offset=%d&limit=10", i/2), "")
-				if i%4 == 0 {
-					c.touches(t, "delete", 2, 2, 204, "DELETE", "/api/user/"+u.ID, "")
-				}
-			}
-			c.touches(t, "whole list", 1, half, 200, "GET", "/api/user?limit=1000", "")
-			c.touches(t, "missing", 2, 2, 404, "GET", "/api/user/nobody", "")
-			if c.measured < 150 { // the test sends about 212 requests
-				t.Errorf("got %d requests that needed no retry, want at least 150", c.measured)
-			}
-		})
+	checkNodesTouched(t, 5)
+}
+
+func TestNodesTouchedAtOtherSizes(t *testing.T) {
+	slow.Test(t, "a variation of TestNodesTouched")
+	t.Parallel()
+	for _, nodes := range []int{3, 9} {
+		t.Run(fmt.Sprintf("N=%d", nodes), func(t *testing.T) { checkNodesTouched(t, nodes) })
+	}
+}
+
+func checkNodesTouched(t *testing.T, nodes int) {
+	c := startWithoutFailover(t, nodes) // a failover would change the nodes that are touched
+	half := nodes/2 + 1
+	for i := range uint64(40) {
+		u := workload.MakeUser(7, i)
+		c.touches(t, "create", 2, 2, 201, "POST", "/api/user/", userJSON(u))
+		c.touches(t, "get", 2, 2, 200, "GET", "/api/user/"+u.ID, "")
+		c.touches(t, "update", 2, 2, 200, "PUT", "/api/user/", `{"id":"`+u.ID+`","group":5}`)
+		c.touches(t, "count", 1, half, 200, "GET", "/api/user/count", "")
+		c.touches(t, "list", 1, half, 200, "GET", fmt.Sprintf("/api/user?offset=%d&limit=10", i/2), "")
+		if i%4 == 0 {
+			c.touches(t, "delete", 2, 2, 204, "DELETE", "/api/user/"+u.ID, "")
+		}
+	}
+	c.touches(t, "whole list", 1, half, 200, "GET", "/api/user?limit=1000", "")
+	c.touches(t, "missing", 2, 2, 404, "GET", "/api/user/nobody", "")
+	if c.measured < 150 { // the test sends about 212 requests
+		t.Errorf("got %d requests that needed no retry, want at least 150", c.measured)
 	}
 }
 
