@@ -18,6 +18,15 @@ func Test(t *testing.T, reason string) {
 	}
 }
 
+// Size returns short under -short, and otherwise full. It scales down a test without dropping any of its checks.
+func Size[T any](full, short T) T {
+	if testing.Short() {
+		return short
+	}
+
+	return full
+}
+
 // Repetition skips a test under -short, and under the race detector, which makes it take ten times as long. It is for a
 // test that repeats one check many times or runs external programs, and reaches no concurrent code that others do not.
 func Repetition(t *testing.T, reason string) {
