@@ -15,6 +15,7 @@ import (
 
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/internal/host"
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
@@ -71,7 +72,7 @@ var orders = []struct {
 
 func TestQueriesAreExactWhileUsersChange(t *testing.T) {
 	t.Parallel()
-	for seed := range 12 {
+	for seed := range slow.Size(12, 4) {
 		t.Run("seed "+strconv.Itoa(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				users, tested, hasIndexes := 40, selections, seed%4 != 3
@@ -95,7 +96,7 @@ func TestQueriesAreExactWhileUsersChange(t *testing.T) {
 // Only in the order of an index can one page meet a user twice, and few schedules make that matter. So try many.
 func TestTheOrderOfAnIndexIsExactWhileUsersMove(t *testing.T) {
 	t.Parallel()
-	for seed := range 20 {
+	for seed := range slow.Size(20, 5) {
 		t.Run("seed "+strconv.Itoa(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newQueryWorld(t, seed, 15, 3, true)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -251,14 +252,20 @@ func TestLateTicksDoNotHideADeadNode(t *testing.T) {
 
 	select {
 	case <-ended:
-	case <-time.After(10 * time.Second):
+	case <-time.After(fake.MaxWait):
 		t.Fatal("the connection is still open")
 	}
 }
 
 func TestPingTimeoutFailsPendingRequests(t *testing.T) {
-	link := testLink()
-	theirs, ended := connectLink(t, link, 0)
+	synctest.Test(t, testPingTimeoutFailsPendingRequests)
+}
+
+func testPingTimeoutFailsPendingRequests(t *testing.T) {
+	link, ended := testLink(), make(chan error, 1)
+	ours, theirs := net.Pipe()
+	defer ours.Close()
+	go func() { ended <- serveConn(link, ours, 0, 0) }()
 	replies := make(chan reply, 3)
 	for range cap(replies) {
 		link.requests <- request{message: &wire.Message{Kind: wire.Get, Record: shard.Record{ID: "a"}}, reply: replies}
@@ -295,9 +302,20 @@ func TestNudgeSendsPing(t *testing.T) {
 }
 
 func TestNudgeEndsRedialPause(t *testing.T) {
-	link, over := testLink(), make(chan struct{})
-	link.Nudge <- struct{}{}
-	rejectUntil(link, errNotSent, over, link.Nudge) // if the nudge is ignored, this call hangs
+	const pause = maxRedialPause
+	for nudgeAfter, want := range map[time.Duration]time.Duration{0: 0, pause / 2: pause / 2, 2 * pause: pause} {
+		synctest.Test(t, func(t *testing.T) {
+			router, link := &Router{outages: make(chan outage, 1)}, testLink()
+			defer time.AfterFunc(nudgeAfter, func() { nudge([]*Link{link}) }).Stop()
+
+			began := time.Now()
+			awaitRedial(router, link, downtime{since: began, pause: pause}, io.EOF, 0)
+			if took := time.Since(began); took != want || len(link.Nudge) > 0 {
+				t.Errorf("with a nudge after %v: paused for %v and left %d nudges, want %v and none", nudgeAfter, took,
+					len(link.Nudge), want)
+			}
+		})
+	}
 }
 
 // loneRouter returns a router that knows only db-0, at address, and has a single link to it. The caller starts runLink.
@@ -310,7 +328,7 @@ func loneRouter(address string, log slog.Handler) (*Router, *Link) {
 	set := ViewSet{Topology: shard.Topology{Roster: peer.FoundingRoster(members)},
 		Nodes: []Node{{Name: "db-0", Links: []*Link{link}}}, Changed: make(chan struct{})}
 	router := &Router{greeting: mine, Book: peer.OpenBook(nil, host.AskNameServer),
-		Config: Config{Cluster: "tandem"}, Layout: shard.Layout{Nodes: 3, Shards: 24},
+		Config: Config{Cluster: "tandem", SendTimeout: ample}, Layout: shard.Layout{Nodes: 3, Shards: 24},
 		Members: members, Views: NewViews(set),
 		clusterReports: make(chan clusterReport, 1),
 		viewReports:    make(chan viewReport, 1), outages: make(chan outage, 1),
@@ -349,13 +367,22 @@ func TestDialDoesNotBlockRequests(t *testing.T) {
 
 // A link that has only just started is not reported as unreachable, so requests keep retrying it.
 func TestNewLinkIsNotUnreachable(t *testing.T) {
-	router, link := loneRouter("127.0.0.1:1", slog.DiscardHandler)
+	router, link := loneRouter(fake.Listen(t).Addr().String(), slog.DiscardHandler)
+	router.Config.Silence = time.Hour // the first dial outlasts the test
 	go runLink(router, link)
 	state := make(chan api.NodeHealth, 1)
 	link.State <- state
 	if s := <-state; s.Up || strings.Contains(s.Reason, UnreachableText) {
 		t.Errorf("got state %+v, want down but not yet unreachable", s)
 	}
+
+	synctest.Test(t, func(t *testing.T) {
+		router := &Router{outages: make(chan outage, 1)}
+		down := awaitRedial(router, testLink(), downtime{since: time.Now()}, syscall.ECONNREFUSED, 0)
+		if strings.Contains(down.err.Error(), UnreachableText) {
+			t.Errorf("after the first refusal: got %v, want it not yet unreachable", down.err)
+		}
+	})
 }
 
 // A list response ends once it exceeds the requested limit, even if the node announces more frames.

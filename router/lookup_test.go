@@ -8,6 +8,7 @@ import (
 
 	"tandem/gateway/gatewaytest/fake"
 	"tandem/internal/host"
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/api"
@@ -114,7 +115,7 @@ func TestAlternativesNeverMissAUserWhoMovesBetweenThem(t *testing.T) {
 		r.reserve(held, "ada")
 		r.store.Put(held.user)
 
-		for run := range 150 {
+		for run := 0; run < slow.Size(150, 30) || (restarts == 0 && run < 150); run++ {
 			left := 40
 			j := r.queryBeside(url.Values{"filter": {c.filter}}, run%2 == 1, func() {
 				for n := rng.IntN(8); n > 0 && left > 0; n, left = n-1, left-1 {

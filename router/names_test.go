@@ -20,6 +20,7 @@ import (
 // A link waits for a DNS lookup that takes longer than a dial, reuses the last address while DNS is down, and follows a
 // node to its new address.
 func TestLinkResolvesNodeName(t *testing.T) {
+	t.Parallel()
 	answers := make(chan []netip.Addr) // the result of each DNS lookup; nil makes it fail
 	lookup := func(ctx context.Context, _ string) ([]netip.Addr, error) {
 		select {

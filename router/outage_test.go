@@ -95,21 +95,21 @@ func TestOutageKind(t *testing.T) {
 
 // Both links to a node report its loss and their failed dials, which results in one log line.
 func TestLossOfAllLinksIsLoggedOnce(t *testing.T) {
+	t.Parallel()
 	node := &fake.Node{Name: "db-0", Incarnation: [16]byte{1},
 		Store: &fake.Store{Layout: shard.Layout{Nodes: 3, Shards: 24}}}
 	node.Listen(t, ports.Reserve(t))
 	lone, link := loneRouter(node.Listener.Addr().String(), slog.DiscardHandler)
 	other, router, outages := testLink(), *lone, make(chan outage, 10000)
 	router.outages = outages // bypass logOutages
+	// No timeout may end a connection before the node stops.
+	router.Config.Silence, link.tick, other.tick = ample, time.Hour, time.Hour
 	set := CurrentViews(router.Views)
 	set.Nodes = []Node{{Name: "db-0", Links: []*Link{link, other}}}
 	router.Views.Store(&set)
 	go runLink(&router, link)
 	go runLink(&router, other)
 	awaitLinks(t, &router, 0, true)
-	for len(outages) > 0 {
-		<-outages // dials may have timed out on a slow machine
-	}
 	node.Stop()
 	logged, lines, lifetimes := outage{}, 0, 0
 	started := time.Now()
@@ -136,6 +136,7 @@ func TestLossOfAllLinksIsLoggedOnce(t *testing.T) {
 // A node that closes each connection after the handshake is redialed, and all its outages have the same kind.
 // TestOutageIsLoggedOnce covers how they are logged.
 func TestFlappingNodeHasOneKindOfOutage(t *testing.T) {
+	t.Parallel()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -48,17 +48,28 @@ func TestLateResponseDoesNotReachNextRequest(t *testing.T) {
 		Views: NewViews(ViewSet{Views: []shard.View{{Leader: 0, Backup: 1}},
 			Nodes: []Node{{Links: []*Link{link}}, {Links: []*Link{link}}}}),
 		gate: gateWith(0), metrics: NoMetrics()}
-	go func() {
-		give := func(r request, id string) {
-			r.reply <- reply{message: &wire.Message{Kind: wire.Outcome, Record: shard.Record{ID: id}}, attempt: r.attempt, to: r.to}
-		}
-		first := <-link.requests
-		give(<-link.requests, "a")
-		next := <-link.requests
-		give(first, "a")
-		give(next, "b")
-	}()
+	give := func(r request, id string) {
+		r.reply <- reply{message: &wire.Message{Kind: wire.Outcome, Record: shard.Record{ID: id}}, attempt: r.attempt, to: r.to}
+	}
+	unanswered := make(chan request, 1)
+	respond := map[string]func(){
+		"a": func() {
+			unanswered <- <-link.requests
+			give(<-link.requests, "a")
+		},
+		"b": func() {
+			next := <-link.requests
+			give(<-unanswered, "a")
+			give(next, "b")
+		},
+	}
+
 	for _, id := range []string{"a", "b"} {
+		for len(link.requests) > 0 {
+			<-link.requests // a slow machine causes further attempts
+		}
+		go respond[id]()
+
 		last = NextWave(last, 1)
 		last.Operations[0].Message = wire.Message{Kind: wire.Get}
 		got := Do(w, last, host.Clock())[0].Outcome

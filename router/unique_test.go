@@ -37,7 +37,8 @@ var uniqueEmail = shard.Constraint{Field: shard.EmailField, State: shard.Verifie
 func newUniqueRig(t *testing.T, try time.Duration) *uniqueRig {
 	t.Parallel()
 	store, nodes, members := fake.StartCluster(t)
-	config := Config{Listen: "test", Cluster: "tandem", Links: 2, Deadline: ample, Try: try, Silence: ample}
+	config := Config{Listen: "test", Cluster: "tandem", Links: 2, Deadline: ample, Try: try, Silence: ample,
+		SendTimeout: ample}
 	r := &uniqueRig{t: t, store: store, nodes: nodes, cancel: make(chan struct{}),
 		router: Start(config, members, store.Layout, certs.Source{}, gateWith(0), NoMetrics(), slog.New(slog.DiscardHandler))}
 	t.Cleanup(func() {

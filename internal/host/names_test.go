@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
@@ -36,6 +37,10 @@ type answer struct {
 // TestKnownAddressDoesNotWaitForLookup checks that a lookup which outlasts several dials is still used, that the last
 // good address is dialed while later lookups hang or fail, and that a newly resolved address is dialed next.
 func TestKnownAddressDoesNotWaitForLookup(t *testing.T) {
+	synctest.Test(t, testKnownAddressDoesNotWaitForLookup)
+}
+
+func testKnownAddressDoesNotWaitForLookup(t *testing.T) {
 	answers := make(chan answer)
 	names := NewNames("db-0.test:7400", func(ctx context.Context, name string) ([]netip.Addr, error) {
 		if name != "db-0.test" {

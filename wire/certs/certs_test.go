@@ -227,6 +227,7 @@ func connectPair(t *testing.T, server, client Source) (Conn, Conn) {
 // TestReload checks that new connections use replaced files, that a mismatched key and certificate are ignored in the
 // meantime, and that revoking a certificate closes its connection.
 func TestReload(t *testing.T) {
+	t.Parallel()
 	now, log := time.Now(), slog.New(slog.DiscardHandler)
 	ca, next := authority(t, now), authority(t, now)
 	first := issue(t, ca, gatewayID, now, year)

@@ -79,5 +79,24 @@ func TestOnlyRepeatedEvidenceNamesAPath(t *testing.T) {
 }
 
 func TestNoProbeWithFullSegments(t *testing.T) {
-	WatchPath(Path{}, Conn{Codec: wire.NewCodec(), Options: Options{FullSegments: true}}, nil, nil) // a probe would panic
+	for _, full := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			dials := 0
+			p := Path{Dial: func(time.Duration, Options) Conn {
+				dials++
+				return Conn{Err: io.EOF}
+			}}
+			pass, ended := make(chan struct{}), make(chan struct{})
+			time.AfterFunc(time.Minute, func() { close(ended) })
+
+			WatchPath(p, Conn{Codec: wire.NewCodec(), Options: Options{FullSegments: full}}, pass, ended)
+
+			if probed := dials > 0; probed == full {
+				t.Errorf("full segments %t: got %d probes", full, dials)
+			}
+			if host.IsClosed(pass) {
+				t.Errorf("full segments %t: the connection is replaced", full)
+			}
+		})
+	}
 }
