@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"tandem/node/bus"
-	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/shard/search"
@@ -29,7 +28,7 @@ func writeAttributes(id string, op shard.Op, text string) *wire.Message {
 // The subtests share a cluster, in which shard 0 has a user without attributes and then one with.
 func TestAttributes(t *testing.T) {
 	t.Parallel()
-	wirings, view, ids := startCluster(t), shard.InitialView(nodetest.Layout, 0), nodetest.IDs(0, 3)
+	wirings, view, ids := startCluster(t), shard.InitialView(testLayout, 0), idsOf(0, 3)
 	replicas := []*bus.Wiring{wirings[view.Leader], wirings[view.Backup]}
 
 	began := time.Now().UnixMilli()

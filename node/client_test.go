@@ -12,7 +12,6 @@ import (
 
 	"tandem/internal/host"
 	"tandem/node/bus"
-	"tandem/node/nodetest"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/peer"
@@ -51,7 +50,7 @@ func TestClientCertificateAllowsOnlyUsers(t *testing.T) {
 			t.Errorf("frame kind %d: got %+v, want a rejection", kind, m)
 		}
 	}
-	if m := c.askServed(&wire.Message{Kind: wire.Get, Record: shard.Record{ID: nodetest.IDs(0, 1)[0]}}); m.Result != shard.Missing {
+	if m := c.askServed(&wire.Message{Kind: wire.Get, Record: shard.Record{ID: idsOf(0, 1)[0]}}); m.Result != shard.Missing {
 		t.Errorf("get: got %+v, want no user", m)
 	}
 
@@ -106,8 +105,8 @@ func TestWritesOfDirectClientsAreValidated(t *testing.T) {
 
 	type message = wire.Message
 	for want, spoil := range map[string]func(*message){
-		"belongs to shard 1":    func(m *message) { m.Record.ID = nodetest.IDs(1, 1)[0] },
-		"belongs to shard 2":    func(m *message) { m.Op, m.Record = shard.Delete, shard.Record{ID: nodetest.IDs(2, 1)[0]} },
+		"belongs to shard 1":    func(m *message) { m.Record.ID = idsOf(1, 1)[0] },
+		"belongs to shard 2":    func(m *message) { m.Op, m.Record = shard.Delete, shard.Record{ID: idsOf(2, 1)[0]} },
 		"only letters":          func(m *message) { m.Record.ID = "a/b" },
 		"in UTF-8":              func(m *message) { m.Record.Name = "\xff" },
 		"name and email":        func(m *message) { m.Record.Name = strings.Repeat("n", shard.MaxText+1) },
@@ -126,7 +125,7 @@ func TestWritesOfDirectClientsAreValidated(t *testing.T) {
 		}
 	}
 
-	if got := c.ask(validCreate()); got.Result != shard.Created {
+	if got := c.askServed(validCreate()); got.Result != shard.Created {
 		t.Errorf("valid create: got %+v", got)
 	}
 }
@@ -135,9 +134,9 @@ func TestABriefOutcomeHasTheVersionButNoTexts(t *testing.T) {
 	c := connect(t, startCluster(t)[0])
 
 	for i, fields := range []uint8{0, shard.Brief} {
-		m := write(nodetest.IDs(0, 2)[i], shard.Create, byte(i+1))
+		m := write(idsOf(0, 2)[i], shard.Create, byte(i+1))
 		m.Fields, m.Record.Name = fields, "Ada"
-		got := c.ask(m)
+		got := c.askServed(m)
 		if got.Result != shard.Created || got.Record.LSN != uint64(i+1) || (got.Record.Name == "") != (fields != 0) {
 			t.Errorf("with the fields %#x: got %+v", fields, got)
 		}
@@ -149,7 +148,7 @@ func TestABriefOutcomeHasTheVersionButNoTexts(t *testing.T) {
 
 func TestAGatewayCanOnlyDeleteInTheWrongShard(t *testing.T) {
 	nodes := startCluster(t)
-	stray := shard.Record{ID: nodetest.IDs(1, 1)[0]}
+	stray := shard.Record{ID: idsOf(1, 1)[0]}
 
 	for _, node := range nodes[:2] { // the leader of shard 0, and the backup that relays to it
 		c := connect(t, node)
@@ -171,5 +170,5 @@ func TestAGatewayCanOnlyDeleteInTheWrongShard(t *testing.T) {
 
 func validCreate() *wire.Message {
 	return &wire.Message{Kind: wire.Write, Op: shard.Create, Request: uuid.New(),
-		Deadline: host.Clock() + int64(5*time.Second), Record: shard.Record{ID: nodetest.IDs(0, 1)[0], Name: "Ada"}}
+		Deadline: host.Clock() + shard.WriteLife, Record: shard.Record{ID: idsOf(0, 1)[0], Name: "Ada"}}
 }

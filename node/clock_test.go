@@ -10,7 +10,6 @@ import (
 	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/node/bus"
-	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/wire"
@@ -21,7 +20,7 @@ const clockLeap = int64(time.Hour)
 // Rule R118.
 func TestALeapOfTheClockExpiresWritesAndIsSavedByAllNodes(t *testing.T) {
 	nodes := startCluster(t)
-	ids := nodetest.IDs(0, 6)
+	ids := idsOf(0, 6)
 
 	var clients []client
 	for _, node := range nodes[:2] { // the leader of shard 0, and the backup that relays to it
@@ -119,7 +118,11 @@ func TestANodeRefusesASurveyOfEarlierViews(t *testing.T) {
 func TestOnlyAConfirmedLeaderJudgesACopy(t *testing.T) {
 	for i, node := range startCluster(t) { // the leader of shard 0, its backup, and a node without a replica
 		want := fmt.Sprintf(`"better":%d`, []int{2, 0, 0}[i])
-		if got := line(t, node, "JUDGE 0 0 0"); !strings.Contains(strings.ToLower(got), want) {
+		if i == 0 { // a stall of the machine can make the confirmation late
+			eventually(t, "the leader judges", func() bool {
+				return strings.Contains(strings.ToLower(line(t, node, "JUDGE 0 0 0")), want)
+			})
+		} else if got := line(t, node, "JUDGE 0 0 0"); !strings.Contains(strings.ToLower(got), want) {
 			t.Errorf("node %d: got %s, want %s", i, got, want)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"tandem/node/bus"
-	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/shard/index"
@@ -16,15 +15,18 @@ import (
 	"tandem/wire/textapi"
 )
 
+// noMajority is in the response to a change during a Raft election, which a busy machine can cause at any time. The
+// change was not proposed, so it can be repeated.
+const noMajority = "not in contact with a majority"
+
 // expectResponse sends a text command, whose response must contain want.
 func expectResponse(t *testing.T, node *bus.Wiring, command, want string) {
 	t.Helper()
 
 	var got string
-	// A busy machine can cause a Raft election, during which no leader is known.
 	eventually(t, "the node knows a Raft leader", func() bool {
 		got = line(t, node, command)
-		return !strings.Contains(got, "not in contact with a majority")
+		return !strings.Contains(got, noMajority)
 	})
 	if !strings.Contains(got, want) {
 		t.Fatalf("%s: got %s, want %s", command, got, want)
@@ -92,7 +94,7 @@ func readyIndexes(t *testing.T, node *bus.Wiring) (names []string) {
 
 func TestFieldIndexCommands(t *testing.T) {
 	node := startCluster(t)[0]
-	writeAll(t, connect(t, node), nodetest.IDs(0, 20), shard.Create, "Ada")
+	writeAll(t, connect(t, node), idsOf(0, 20), shard.Create, "Ada")
 
 	eventually(t, "INDEX ESTIMATE has a size", func() bool { // it does not wait until the users are in RocksDB
 		return query[textapi.IndexSample](t, node, "INDEX ESTIMATE name").Indexes["name"] > 0
@@ -122,7 +124,7 @@ func TestFieldIndexCommands(t *testing.T) {
 
 func TestAWrongFieldIndexIsRebuilt(t *testing.T) {
 	node := startCluster(t)[0]
-	c, ids := connect(t, node), nodetest.IDs(0, 4)
+	c, ids := connect(t, node), idsOf(0, 4)
 	writeAll(t, c, ids[:3], shard.Create, "Ada")
 
 	find := func(field string) *wire.Message {
@@ -136,7 +138,7 @@ func TestAWrongFieldIndexIsRebuilt(t *testing.T) {
 	// It changes RocksDB behind the replica's back, so the index's last write must be there already.
 	plant := func(id string, remove bool) {
 		built, _ := index.Alone("name")
-		changes := index.Derive(&built, nodetest.Layout, []shard.Record{{ID: id, Name: "Ada"}}, nil)
+		changes := index.Derive(&built, testLayout, []shard.Record{{ID: id, Name: "Ada"}}, nil)
 		changes[0].Remove = remove
 		part := store.WithIndexChanges(store.Part{}, store.FamilyID(node.DB, 0), changes)
 		if err := store.WriteBatch(node.DB, store.JoinParts(nil, []store.Part{part})); err != nil {

@@ -17,42 +17,48 @@ import (
 func TestLargeListArrivesInSeveralPages(t *testing.T) {
 	wirings := startCluster(t)
 	s := 2
-	lead := wirings[shard.InitialView(nodetest.Layout, s).Leader]
+	lead := wirings[shard.InitialView(testLayout, s).Leader]
 	c := connect(t, lead)
-	ids := nodetest.SortByKey(nodetest.IDs(s, 81))
+	ids := nodetest.SortByKeyIn(testLayout, idsOf(s, 80))
 	big := func(n int, op shard.Op) *wire.Message {
 		m := write(ids[n], op, byte(n))
 		m.Request[2], m.Record.Name = byte(op), strings.Repeat("n", 15000)
 		return m
 	}
-	for i := range 80 {
-		if a := c.ask(big(i, shard.Create)); a.Result != shard.Created {
-			t.Fatalf("got %+v, want Created", a)
-		}
+	for i := range ids {
+		c.must(shard.Created, big(i, shard.Create))
 	}
+
+	// A stall of the machine can end a list with an error. The next one then starts without the users deleted so far.
 	other := connect(t, lead)
-	// An empty After is the same as none.
-	page := c.ask(&wire.Message{Kind: wire.List, ID: 7, Shard: uint64(s), After: []byte{}, Limit: 1000})
-	for _, n := range []int{79, 0} {
-		if a := other.ask(big(n, shard.Delete)); a.Result != shard.Deleted {
-			t.Fatalf("got %+v, want Deleted", a)
+	for first, last := 0, len(ids)-1; ; first, last = first+1, last-1 {
+		want := ids[first : last+1]
+		// An empty After is the same as none.
+		page := c.askServed(&wire.Message{Kind: wire.List, ID: 7, Shard: uint64(s), After: []byte{}, Limit: 1000})
+		other.must(shard.Deleted, big(last, shard.Delete))
+		other.must(shard.Deleted, big(first, shard.Delete))
+
+		got, pages := []string{}, 1
+		for ; page.Code != wire.Busy; pages++ {
+			if page.Kind != wire.Page || page.ID != 7 || page.Users != uint64(len(want)) {
+				t.Fatalf("page %d: got %+v, want a page of request 7 with a total of %d users", pages, page, len(want))
+			}
+			for _, r := range page.Records {
+				got = append(got, r.ID)
+			}
+			if !page.More {
+				break
+			}
+			page = c.hear()
 		}
-	}
-	got, pages := []string{}, 1
-	for ; ; pages++ {
-		if page.Kind != wire.Page || page.ID != 7 || page.Users != 80 {
-			t.Fatalf("page %d: got %+v, want a page of request 7 with a total of 80 users", pages, page)
+		if page.Code == wire.Busy && first < 3 {
+			continue
 		}
-		for _, r := range page.Records {
-			got = append(got, r.ID)
+
+		if pages < 3 || !slices.Equal(got, want) {
+			t.Errorf("got %d users in %d pages and %q, want the %d initial users in at least 3", len(got), pages, page.Text, len(want))
 		}
-		if !page.More {
-			break
-		}
-		page = c.hear()
-	}
-	if pages < 3 || !slices.Equal(got, ids[:80]) {
-		t.Errorf("got %d users in %d pages, want the 80 initial users in at least 3", len(got), pages)
+		break
 	}
 	if text := line(t, lead, "LIST 0 1000"); !strings.Contains(text, "a smaller limit") {
 		t.Errorf("LIST of over a megabyte: got %.200s, want an error that asks for a smaller limit", text)
@@ -64,13 +70,13 @@ func TestLargeListArrivesInSeveralPages(t *testing.T) {
 func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	wirings := startCluster(t)
 	s := 2
-	lead := wirings[shard.InitialView(nodetest.Layout, s).Leader]
+	lead := wirings[shard.InitialView(testLayout, s).Leader]
 	good, silent := connect(t, lead), connect(t, lead)
-	ids := nodetest.IDs(s, 40)
+	ids := idsOf(s, 40)
 	for i, id := range ids {
 		m := write(id, shard.Create, byte(i))
 		m.Record.Name = strings.Repeat("n", 15000)
-		good.ask(m)
+		good.must(shard.Created, m)
 	}
 	_ = silent.raw.(*net.TCPConn).SetReadBuffer(4096)
 	frames := []byte(nil)

@@ -58,9 +58,10 @@ func selectedTests() []string {
 	return regexp.MustCompile(`(?m)^(Test|Fuzz)\w*$`).FindAllString(string(listed), -1)
 }
 
-// runApart runs each test in a child, two at a time. A child skips the other tests, so that -run still applies to it.
+// runApart runs each test in a child, four at a time, because a new cluster mostly waits.
+// A child skips the other tests, so that -run still applies to it.
 func runApart(names []string) error {
-	slots, results := make(chan struct{}, 2), make(chan error)
+	slots, results := make(chan struct{}, 4), make(chan error)
 	for i, name := range names {
 		others := slices.Concat(names[:i], names[i+1:])
 		skip := "^(" + strings.Join(others, "|") + ")$"

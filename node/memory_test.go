@@ -12,7 +12,7 @@ import (
 )
 
 func TestTheCacheHoldsTheShardsThatClientsRead(t *testing.T) {
-	const users, userBytes, noLimit = 240, 1000, 1 << 40
+	const users, userBytes, noLimit = 60, 4000, 1 << 40
 	nodes := startCluster(t)
 	clients := []client{connect(t, nodes[0]), connect(t, nodes[1]), connect(t, nodes[2])}
 	for i := range users {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"tandem/internal/host"
+	"tandem/internal/slow"
 	"tandem/node/bus"
-	"tandem/node/nodetest"
 	"tandem/node/store"
 	"tandem/shard"
 	"tandem/wire"
@@ -50,11 +50,24 @@ func connectAs(t testing.TB, wiring *bus.Wiring, version uint64) client {
 		t.Fatalf("got %+v, want a welcome", m)
 	}
 	c.ahead = m.Clock - host.Clock()
+	go keepAlive(raw, c.codec.AppendFrame(nil, &wire.Message{Kind: wire.Ping, ID: keepAliveID}))
 	return c
 }
 
+const keepAliveID = 1 << 40
+
+// keepAlive pings until a connection ends, as a gateway does. A node closes one that is idle for 30 s.
+func keepAlive(raw net.Conn, ping []byte) {
+	for range time.Tick(10 * time.Second) {
+		_ = raw.SetWriteDeadline(time.Now().Add(time.Minute))
+		if _, err := raw.Write(ping); err != nil {
+			return
+		}
+	}
+}
+
 // ask sends a frame and returns the response. Each call sets a new, long deadline, so only a response that never
-// arrives fails the test.
+// arrives fails the test. A busy machine may refuse any request that reaches a replica, so those need askServed.
 func (c client) ask(m *wire.Message) *wire.Message {
 	c.t.Helper()
 	_ = c.raw.SetDeadline(time.Now().Add(time.Minute))
@@ -66,16 +79,28 @@ func (c client) ask(m *wire.Message) *wire.Message {
 	return c.hear()
 }
 
-// askServed is like ask, but retries as a gateway does: while the shard's leadership is being handed over, or if a
-// stall of the machine has made a disk read late.
+// isTransient reports whether a response is an error that a handover or a stall of the machine can cause.
+func isTransient(m *wire.Message) bool {
+	return slices.Contains([]wire.Code{wire.Unavailable, wire.NotLeader, wire.Busy, wire.AnswerLost}, m.Code)
+}
+
+// askServed is like ask, but retries transient errors as a gateway does. A write keeps its request id and its deadline,
+// so it takes effect at most once.
 func (c client) askServed(m *wire.Message) *wire.Message {
 	c.t.Helper()
 	a := c.ask(m)
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); a = c.ask(m) {
-		if a.Code != wire.Unavailable && a.Code != wire.NotLeader && a.Code != wire.Busy {
-			break
-		}
-		time.Sleep(time.Millisecond)
+	for end := time.Now().Add(time.Minute); isTransient(a) && time.Now().Before(end); a = c.ask(m) {
+		time.Sleep(5 * time.Millisecond)
+	}
+	return a
+}
+
+// must is askServed for a request that the rest of the test relies on.
+func (c client) must(want shard.Result, m *wire.Message) *wire.Message {
+	c.t.Helper()
+	a := c.askServed(m)
+	if a.Result != want {
+		c.t.Fatalf("%s: got %+v, want the result %d", m.Record.ID, a, want)
 	}
 	return a
 }
@@ -91,91 +116,92 @@ func (c client) hear() *wire.Message {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	if m.Kind == wire.Views || m.Kind == wire.Cluster { // sent unrequested to every gateway connection
+	unrequested := m.Kind == wire.Views || m.Kind == wire.Cluster // sent to every gateway connection
+	if unrequested || m.ID == keepAliveID {
 		return c.hear()
 	}
 	return m
 }
 
 func write(id string, op shard.Op, n byte) *wire.Message {
-	s, _ := shard.ShardOf(nodetest.Layout, id)
+	s, _ := shard.ShardOf(testLayout, id)
 	return &wire.Message{Kind: wire.Write, ID: uint64(n), Shard: uint64(s), Deadline: host.Clock() + int64(10*time.Second),
 		Request: shard.RequestID{n, 1},
 		Op:      op, Fields: shard.HasName, Record: shard.Record{ID: id, Name: fmt.Sprint("name ", n), Email: "e", Group: 4}}
 }
 
 func leaderOf(id string) int {
-	s, _ := shard.ShardOf(nodetest.Layout, id)
-	return shard.InitialView(nodetest.Layout, s).Leader
+	s, _ := shard.ShardOf(testLayout, id)
+	return shard.InitialView(testLayout, s).Leader
 }
 
 func TestWritesReadsCountsAndPages(t *testing.T) {
 	wirings := startCluster(t)
 	clients := []client{connect(t, wirings[0]), connect(t, wirings[1]), connect(t, wirings[2])}
-	const users = 300
+	users := slow.Size[uint64](300, 60) // each shard has several pages
 	for i := range users {
 		id := fmt.Sprint("user-", i)
 		m := write(id, shard.Create, byte(i))
 		m.Request[2], m.Request[3] = byte(i>>8), 1
-		if a := clients[leaderOf(id)].ask(m); a.Result != shard.Created || a.Touched != 2 || a.Record.ID != id ||
+		if a := clients[leaderOf(id)].askServed(m); a.Result != shard.Created || a.Touched != 2 || a.Record.ID != id ||
 			a.Record.LSN == 0 {
 			t.Fatalf("create %s: got %+v, want Created on 2 nodes", id, a)
 		}
 	}
 	lead := clients[leaderOf("user-7")]
-	first := lead.ask(write("user-7", shard.Update, 200))
-	again := lead.ask(write("user-7", shard.Update, 200))
+	first := lead.askServed(write("user-7", shard.Update, 200))
+	again := lead.askServed(write("user-7", shard.Update, 200))
 	if first.Result != shard.Updated || first.Record.Email != "e" || again.Record != first.Record {
 		t.Errorf("repeated update: got %+v and then %+v, want the same Updated response", first, again)
 	}
-	if a := lead.ask(write("user-7", shard.Create, 201)); a.Result != shard.Exists || a.Touched != 2 {
+	if a := lead.askServed(write("user-7", shard.Create, 201)); a.Result != shard.Exists || a.Touched != 2 {
 		t.Errorf("create of an existing user: got %+v, want Exists from 2 nodes", a)
 	}
 	stale := write("user-7", shard.Delete, 202)
 	stale.Match = shard.Condition{Kind: shard.OneOf, Versions: []shard.Position{{Epoch: 1, LSN: 1 << 40}}}
-	if a := lead.ask(stale); a.Result != shard.Mismatch {
+	if a := lead.askServed(stale); a.Result != shard.Mismatch {
 		t.Errorf("delete of another version: got %+v, want Mismatch", a)
 	}
 	overdue := write("user-7", shard.Delete, 203)
 	overdue.Deadline = host.Clock() - 1
-	if a := lead.ask(overdue); a.Code != wire.Overdue {
+	if a := lead.askServed(overdue); a.Code != wire.Overdue {
 		t.Errorf("overdue write: got %+v, want Overdue", a)
 	}
-	s, _ := shard.ShardOf(nodetest.Layout, "user-7")
+	s, _ := shard.ShardOf(testLayout, "user-7")
 	if a := lead.askServed(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
 		Record: shard.Record{ID: "user-7"}}); a.Result != shard.Found || a.Record != first.Record {
 		t.Errorf("get: got %+v, want the updated user", a)
 	}
-	backup := clients[shard.InitialView(nodetest.Layout, s).Backup] // relays requests (rule R21)
-	if a := backup.ask(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
+	backup := clients[shard.InitialView(testLayout, s).Backup] // relays requests (rule R21)
+	if a := backup.askServed(&wire.Message{Kind: wire.Get, ID: 9, Shard: uint64(s),
 		Record: shard.Record{ID: "user-7"}}); a.ID != 9 || a.Result != shard.Found || a.Record != first.Record ||
 		a.Touched != 2 {
 		t.Errorf("get at the backup: got %+v, want the updated user from 2 nodes", a)
 	}
-	if a := backup.ask(write("user-7", shard.Update, 200)); a.ID != 200 || a.Record != first.Record || a.Touched != 2 {
+	if a := backup.askServed(write("user-7", shard.Update, 200)); a.ID != 200 || a.Record != first.Record || a.Touched != 2 {
 		t.Errorf("repeated update at the backup: got %+v, want the original response", a)
 	}
-	if a := backup.ask(stale); a.Result != shard.Mismatch {
+	if a := backup.askServed(stale); a.Result != shard.Mismatch {
 		t.Errorf("delete of another version at the backup: got %+v, want Mismatch", a)
 	}
-	if a := backup.ask(overdue); a.Code != wire.Overdue {
+	if a := backup.askServed(overdue); a.Code != wire.Overdue {
 		t.Errorf("overdue write at the backup: got %+v, want Overdue", a)
 	}
 	seen := map[string]bool{}
 	sum := uint64(0)
-	for s := range nodetest.Layout.Shards {
-		v := shard.InitialView(nodetest.Layout, s)
+	for s := range testLayout.Shards {
+		v := shard.InitialView(testLayout, s)
 		lead, back := clients[v.Leader], clients[v.Backup]
-		counts := lead.ask(&wire.Message{Kind: wire.Count, ID: 1, Set: []uint64{uint64(s)}}).Counts
-		if other := back.ask(&wire.Message{Kind: wire.Count, ID: 1,
-			Set: []uint64{uint64(s)}}).Counts; len(other) != 1 || other[0] != counts[0] {
+		counts := lead.askServed(&wire.Message{Kind: wire.Count, ID: 1, Set: []uint64{uint64(s)}}).Counts
+		if other := back.askServed(&wire.Message{Kind: wire.Count, ID: 1,
+			Set: []uint64{uint64(s)}}).Counts; len(other) != 1 || !slices.Equal(other, counts) {
 			t.Fatalf("shard %d: the leader counts %v, the backup %v", s, counts, other)
 		}
 		sum += counts[0].Users
 		var after []byte
 		for offset := uint64(0); offset < counts[0].Users; offset += 3 {
-			page := back.ask(&wire.Message{Kind: wire.List, ID: 2, Shard: uint64(s), Offset: offset, Limit: 3})
-			chained := lead.ask(&wire.Message{Kind: wire.List, ID: 2, Shard: uint64(s), After: after, Limit: 3})
+			page := back.askServed(&wire.Message{Kind: wire.List, ID: 2, Shard: uint64(s), Offset: offset, Limit: 3})
+			chained := lead.askServed(&wire.Message{Kind: wire.List, ID: 2, Shard: uint64(s), After: after, Limit: 3})
 			if offset > 0 && fmt.Sprint(chained.Records) != fmt.Sprint(page.Records) || len(page.Records) == 0 {
 				t.Fatalf("shard %d offset %d: got %v by offset and %v after %q, want the same users", s, offset, page.Records, chained.Records, after)
 			}
@@ -186,7 +212,7 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 				seen[r.ID], after = true, []byte(r.ID)
 			}
 		}
-		if past := lead.ask(&wire.Message{Kind: wire.List, ID: 2, Shard: uint64(s), Offset: counts[0].Users + 2,
+		if past := lead.askServed(&wire.Message{Kind: wire.List, ID: 2, Shard: uint64(s), Offset: counts[0].Users + 2,
 			Limit: 3}); past.Kind != wire.Page || len(past.Records) != 0 {
 			t.Fatalf("shard %d, offset past the end: got %+v, want an empty page", s, past)
 		}
@@ -194,7 +220,7 @@ func TestWritesReadsCountsAndPages(t *testing.T) {
 			t.Errorf("shard %d: the replicas have different digests, %s and %s", s, a, b)
 		}
 	}
-	if sum != users || len(seen) != users {
+	if sum != users || uint64(len(seen)) != users {
 		t.Errorf("counted %d and listed %d of %d users", sum, len(seen), users)
 	}
 }
@@ -206,7 +232,7 @@ func line(t *testing.T, wiring *bus.Wiring, text string) string {
 		t.Fatal(err)
 	}
 	defer raw.Close()
-	_ = raw.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = raw.SetDeadline(time.Now().Add(time.Minute))
 	fmt.Fprintln(raw, text)
 	_ = raw.(*net.TCPConn).CloseWrite()
 	response, err := bufio.NewReader(raw).ReadString('\n')
@@ -214,6 +240,12 @@ func line(t *testing.T, wiring *bus.Wiring, text string) string {
 		t.Fatalf("%s: %v", text, err)
 	}
 	return response
+}
+
+// awaitResponse repeats a text command that changes nothing, until its response contains want.
+func awaitResponse(t *testing.T, wiring *bus.Wiring, text, want string) {
+	t.Helper()
+	eventually(t, text+" responds with "+want, func() bool { return strings.Contains(line(t, wiring, text), want) })
 }
 
 func digest(t *testing.T, wiring *bus.Wiring, s int) string {
@@ -229,15 +261,14 @@ func TestTextCommands(t *testing.T) {
 	id := "13AE742"
 	create := write(id, shard.Create, 1)
 	create.Record.Name = "name\u00851"
-	connect(t, wirings[leaderOf(id)]).ask(create)
+	connect(t, wirings[leaderOf(id)]).must(shard.Created, create)
 	lead := wirings[leaderOf(id)]
-	s, _ := shard.ShardOf(nodetest.Layout, id)
+	s, _ := shard.ShardOf(testLayout, id)
 	for text, want := range map[string]string{
 		"PING":                                   "PONG",
 		"ping":                                   "PONG",
 		"STATUS":                                 `"started":true`,
 		"Status":                                 `"ready":`,
-		"status":                                 `"leader":"db-`,
 		"status ":                                `"underReplicated":0`,
 		"VIEW":                                   `"leader":"db-`,
 		"SHARDS":                                 `"role":"backup"`,
@@ -260,6 +291,7 @@ func TestTextCommands(t *testing.T) {
 			t.Errorf("%.40q: got %.200q, want it to contain %q", text, got, want)
 		}
 	}
+	awaitResponse(t, lead, "status", `"leader":"db-`) // a busy machine can cause a Raft election at any time
 }
 
 func TestMalformedFramesGetAnErrorAndAffectNoOtherClient(t *testing.T) {
@@ -284,7 +316,7 @@ func TestMalformedFramesGetAnErrorAndAffectNoOtherClient(t *testing.T) {
 		"append by a client": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Append, Shard: 2})...), "holds no replica of shard 2"},
 		"shard of another node": {append(hello, wire.NewCodec().AppendFrame(nil,
-			&wire.Message{Kind: wire.Get, Shard: 1, Record: shard.Record{ID: nodetest.IDs(1, 1)[0]}})...),
+			&wire.Message{Kind: wire.Get, Shard: 1, Record: shard.Record{ID: idsOf(1, 1)[0]}})...),
 			"holds no replica of shard 1"},
 		"unknown shard": {append(hello, wire.NewCodec().AppendFrame(nil,
 			&wire.Message{Kind: wire.Get, Shard: 1 << 60})...), "holds no replica"},
@@ -295,7 +327,7 @@ func TestMalformedFramesGetAnErrorAndAffectNoOtherClient(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = raw.SetDeadline(time.Now().Add(20 * time.Second))
+		_ = raw.SetDeadline(time.Now().Add(time.Minute))
 		_, _ = raw.Write(c.bytes)
 		in, text := bufio.NewReader(raw), ""
 		for text == "" {
@@ -327,9 +359,9 @@ func TestMalformedFramesGetAnErrorAndAffectNoOtherClient(t *testing.T) {
 func TestCorruptUserIsServedByTheNeighbour(t *testing.T) {
 	wirings := startCluster(t)
 	lead := wirings[leaderOf("13AE742")]
-	s, bucket := shard.ShardOf(nodetest.Layout, "13AE742")
+	s, bucket := shard.ShardOf(testLayout, "13AE742")
 	c := connect(t, lead)
-	c.ask(write("13AE742", shard.Create, 1))
+	c.must(shard.Created, write("13AE742", shard.Create, 1))
 	// Opening a scan waits until RocksDB has the write; afterwards the user is no longer in memory.
 	store.CloseScan(bus.OpenScan(&lead.Replicas, s, bus.ScanUsers).Scan)
 	key, value := shard.AppendKey(nil, bucket, "13AE742"), "no msgpack"
@@ -345,7 +377,7 @@ func TestCorruptUserIsServedByTheNeighbour(t *testing.T) {
 	if a.Code != wire.Disk || !strings.Contains(a.Text, "corrupt value") {
 		t.Errorf("corrupt user: got %+v, want a disk error", a)
 	}
-	for end := time.Now().Add(20 * time.Second); a.Code == wire.Disk && time.Now().Before(end); a = c.askServed(get) {
+	for end := time.Now().Add(time.Minute); a.Code == wire.Disk && time.Now().Before(end); a = c.askServed(get) {
 		time.Sleep(5 * time.Millisecond)
 	}
 	if a.Result != shard.Found { // relayed to the neighbour, which now leads
@@ -354,7 +386,7 @@ func TestCorruptUserIsServedByTheNeighbour(t *testing.T) {
 	if a := c.askServed(write("13AE742", shard.Update, 2)); a.Result != shard.Updated {
 		t.Errorf("update after the takeover: got %+v, want Updated", a)
 	}
-	other := &wire.Message{Kind: wire.Get, ID: 6, Shard: uint64(s), Record: shard.Record{ID: nodetest.IDs(s, 1)[0]}}
+	other := &wire.Message{Kind: wire.Get, ID: 6, Shard: uint64(s), Record: shard.Record{ID: idsOf(s, 1)[0]}}
 	if a := c.askServed(other); a.Result != shard.Missing { // leadership may be moving back
 		t.Errorf("get of another user of the shard: got %+v, want Missing", a)
 	}

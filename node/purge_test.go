@@ -45,9 +45,9 @@ func writeAll(t *testing.T, c client, ids []string, op shard.Op, name string) {
 }
 
 func TestBothReplicasCompactAfterAMassDelete(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slow.Test(t, "it syncs a thousand writes one by one, and then waits for the compactions")
 	t.Parallel()
-	wirings, view, ids := startCluster(t), shard.InitialView(nodetest.Layout, 0), nodetest.IDs(0, 520)
+	wirings, view, ids := startCluster(t), shard.InitialView(testLayout, 0), idsOf(0, 520)
 	replicas := []*bus.Wiring{wirings[view.Leader], wirings[view.Backup]}
 	leader := connect(t, replicas[0])
 
@@ -78,10 +78,10 @@ func TestBothReplicasCompactAfterAMassDelete(t *testing.T) {
 // The schedule is based on the purge record in the store, so it survives restarts. The purge must also wait for a scan
 // that keeps replaced files open.
 func TestAPurgeStartsByItselfAndWaitsForScans(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slow.Test(t, "a purge waits 20 s for the old WAL segments to expire")
 	t.Parallel()
-	w := startCluster(t)[shard.InitialView(nodetest.Layout, 0).Leader]
-	leader, ids, marker := connect(t, w), nodetest.IDs(0, 1), rand.Text()
+	w := startCluster(t)[shard.InitialView(testLayout, 0).Leader]
+	leader, ids, marker := connect(t, w), idsOf(0, 1), rand.Text()
 
 	writeAll(t, leader, ids, shard.Create, marker)
 	nodetest.AwaitRocksDB(t, &w.Storage)

@@ -52,6 +52,18 @@ func awaitChangeable(t *testing.T, wiring *bus.Wiring) {
 	})
 }
 
+// startChangeable starts a cluster that has enough shards for a fourth node, and returns its first node.
+func startChangeable(t *testing.T) *bus.Wiring {
+	configs, listeners := configsOf(t)
+	for i := range configs {
+		configs[i].Shards = 12
+	}
+	node := startConfigured(t, configs, listeners)[0]
+	awaitChangeable(t, node)
+
+	return node
+}
+
 func listen(t *testing.T) net.Listener {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -62,8 +74,7 @@ func listen(t *testing.T) net.Listener {
 }
 
 func TestChangeIsRefusedWithItsCause(t *testing.T) {
-	node := startCluster(t)[0]
-	awaitChangeable(t, node)
+	node := startChangeable(t)
 
 	for text, want := range map[string][2]string{
 		"CHANGE":                                    {textapi.Invalid, "expected CHANGE [DRYRUN]"},
@@ -85,8 +96,8 @@ func TestChangeIsRefusedWithItsCause(t *testing.T) {
 	if nodes.Revision != 0 || nodes.Operation != nil || !slices.Equal(nodes.Ring, []string{"db-0", "db-1", "db-2"}) {
 		t.Errorf("after refusals and dry runs: got %+v, want the founders unchanged", nodes)
 	}
-	want := textapi.Node{Name: "db-0", Address: node.Config.Listen, Status: "active", Member: true, Leads: 8, Backs: 8,
-		Target: 16}
+	want := textapi.Node{Name: "db-0", Address: node.Config.Listen, Status: "active", Member: true, Leads: 4, Backs: 4,
+		Target: 8}
 	if nodes.Nodes[0] != want {
 		t.Errorf("got %+v, want %+v", nodes.Nodes[0], want)
 	}
@@ -96,13 +107,12 @@ func TestChangeIsRefusedWithItsCause(t *testing.T) {
 }
 
 func TestAddOfANodeThatNeverStartsCanBeCancelled(t *testing.T) {
-	node := startCluster(t)[0]
-	awaitChangeable(t, node)
+	node := startChangeable(t)
 	address := listen(t).Addr().String()
 
 	added := requestChange(t, node, "CHANGE ADD db-3 "+address)
-	if !added.Applied || added.After.Operation.Joining != "db-3" || len(added.After.Operation.Moves) != 12 {
-		t.Fatalf("got %+v, want an operation that moves 12 replicas to db-3", added)
+	if !added.Applied || added.After.Operation.Joining != "db-3" || len(added.After.Operation.Moves) != 6 {
+		t.Fatalf("got %+v, want an operation that moves 6 replicas to db-3", added)
 	}
 	nodes := query[textapi.Nodes](t, node, "NODES")
 	if joiner := nodes.Nodes[3]; joiner.Member || joiner.Status != "joining" || nodes.Operation.Waiting == "" {
@@ -123,8 +133,7 @@ func TestAddOfANodeThatNeverStartsCanBeCancelled(t *testing.T) {
 }
 
 func TestNodeThatNeverStartsCanBeSuperseded(t *testing.T) {
-	node := startCluster(t)[0]
-	awaitChangeable(t, node)
+	node := startChangeable(t)
 
 	for _, text := range []string{"REPLACE db-1 db-3 ", "REPLACE db-1 db-4 ", "REPLACE db-4 db-5 "} {
 		got := requestChange(t, node, "CHANGE "+text+listen(t).Addr().String())

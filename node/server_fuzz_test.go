@@ -30,7 +30,7 @@ func FuzzUnauthenticatedClient(f *testing.F) {
 			t.Fatal(err)
 		}
 		defer raw.Close()
-		_ = raw.SetDeadline(time.Now().Add(20 * time.Second))
+		_ = raw.SetDeadline(time.Now().Add(time.Minute))
 		_, _ = raw.Write(text) // the node may have closed the connection
 		_ = raw.(*net.TCPConn).CloseWrite()
 		if _, err = io.Copy(io.Discard, raw); err != nil {

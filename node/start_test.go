@@ -23,8 +23,15 @@ import (
 	"tandem/wire"
 )
 
-// configsOf returns the configurations of three nodes on free ports, and their listeners. The timeouts are long because
-// the nodes share a process and would otherwise declare each other dead on a busy machine. No test here covers failure
+// testLayout has few shards, because the time that RocksDB takes to create them grows with the square of their number.
+// Each node still leads several.
+var testLayout = shard.Layout{Nodes: 3, Shards: 6}
+
+// idsOf returns n user IDs that belong to shard s.
+func idsOf(s, n int) []string { return nodetest.IDsIn(testLayout, s, n) }
+
+// configsOf returns the configurations of three nodes on free ports, and their listeners. The timeouts are the longest
+// allowed, because the nodes would otherwise declare each other dead on a busy machine. No test here covers failure
 // detection.
 func configsOf(t testing.TB) ([]config.Config, []net.Listener) {
 	configs, listeners, names := make([]config.Config, 3), make([]net.Listener, 3), make([]string, 3)
@@ -42,9 +49,10 @@ func configsOf(t testing.TB) ([]config.Config, []net.Listener) {
 			t.Fatal(err)
 		}
 		configs[i] = config.Config{Name: fmt.Sprintf("db-%d", i), Listen: l.Addr().String(), Data: filepath.Join(dir, "data"),
-			Nodes: strings.Join(names, ","), Cluster: "test", Shards: 24, CacheMB: 8, BufferedMB: 64, BufferedPerConnMB: 8,
-			WalKeepMB: 64, WitnessMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 2 * time.Second, Grace: 2200 * time.Millisecond,
-			PeerTimeout: 5 * time.Second, SlowDisk: 5 * time.Second,
+			Nodes: strings.Join(names, ","), Cluster: "test", Shards: testLayout.Shards,
+			CacheMB: 8, BufferedMB: 64, BufferedPerConnMB: 8,
+			WalKeepMB: 64, WitnessMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 9 * time.Second, Grace: 10 * time.Second,
+			PeerTimeout: 10 * time.Second, SlowDisk: 10 * time.Second,
 			HandoverTimeout: time.Second, MaxConnections: 256}
 	}
 	return configs, listeners
@@ -84,7 +92,7 @@ func startConfigured(t testing.TB, configs []config.Config, listeners []net.List
 	// again.
 	for _, wiring := range wirings {
 		isUnsettled := func(r status.Replica) bool {
-			shouldLead := shard.InitialView(nodetest.Layout, r.Shard).Leader == wiring.Self
+			shouldLead := shard.InitialView(testLayout, r.Shard).Leader == wiring.Self
 			return r.Error != "" || !r.InSync || (r.Role == bus.RoleLeader) != shouldLead
 		}
 		eventually(t, "the views have settled", func() bool {
@@ -128,7 +136,7 @@ func TestEarlyClientMustReconnectWhenTheNodeOpens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	early := connect(t, bus.NewWiring(bus.Node{Config: configs[0], Layout: nodetest.Layout, Members: members, Self: self}))
+	early := connect(t, bus.NewWiring(bus.Node{Config: configs[0], Layout: testLayout, Members: members, Self: self}))
 	if m := early.ask(&wire.Message{Kind: wire.Get, ID: 2, Record: shard.Record{ID: "13AE742"}}); m.Kind != wire.Error ||
 		m.Code != wire.Unavailable {
 		t.Fatalf("before the node has started: got %+v, want Unavailable", m)

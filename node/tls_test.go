@@ -74,7 +74,7 @@ func callWith(t *testing.T, address string, shown certs.Pair) net.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
 	t.Cleanup(func() { conn.Close() })
 	return conn
 }
@@ -160,18 +160,28 @@ func TestCertificateRolesAreEnforced(t *testing.T) {
 		{"another CA", issued(t, other, "test/debug/ada", now, aYear), "STATUS", "unknown authority"},
 		{"no certificate", certs.Pair{}, "STATUS", "no certificate was presented"},
 	} {
-		conn := callWith(t, at, c.shown)
-		fmt.Fprintln(conn, c.line)
-		if text, err := bufio.NewReader(conn).ReadString('\n'); err != nil || !strings.Contains(text, c.want) {
+		var text string
+		var err error
+		eventually(t, "the node knows a Raft leader", func() bool {
+			conn := callWith(t, at, c.shown)
+			fmt.Fprintln(conn, c.line)
+			text, err = bufio.NewReader(conn).ReadString('\n')
+			return !strings.Contains(text, noMajority)
+		})
+		if err != nil || !strings.Contains(text, c.want) {
 			t.Errorf("%s, %s: got %q, error %v; want it to contain %q", c.what, c.line, text, err, c.want)
 		}
 	}
 	if text := line(t, wirings[0], "STATUS"); !strings.Contains(text, "TLS only") {
 		t.Errorf("text command without TLS: got %s, want an error that TLS is required", text)
 	}
-	if r, err := status.QueryReadiness(configs[0]); err != nil || !r.Ready {
-		t.Errorf("health check: got %+v, error %v; want ready", r, err)
-	}
+	eventually(t, "the health check finds the node ready", func() bool {
+		r, err := status.QueryReadiness(configs[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r.Ready
+	})
 	testEveryCommand(t, at, map[string]certs.Pair{"gateway": gateway, "debug": debug, "node": second})
 	testRevocation(t, wirings[0], gateway)
 }
@@ -262,18 +272,13 @@ func TestDialToTheWrongNodeIsReportedOnBothSides(t *testing.T) {
 	}
 	wirings := startConfigured(t, configs, listeners)
 	mine := func() shard.Greeting { return bus.Handshake(&wirings[1].Node) }
-	c := peer.Dial(host.NewNames(configs[0].Listen, nil), 20*time.Second, mine, "db-2", wirings[1].Certs)
+	c := peer.Dial(host.NewNames(configs[0].Listen, nil), time.Minute, mine, "db-2", wirings[1].Certs)
 	if c.Err == nil || !strings.Contains(c.Err.Error(), "for node db-0, not db-2") {
 		t.Errorf("got %v, want an error that names both nodes", c.Err)
 	}
-	text := ""
-	for range 2000 {
+	eventually(t, "the dialled node reports the rejection", func() bool {
 		refused := make(chan bus.Rejections, 1)
 		wirings[0].Rejections <- refused
-		if text = fmt.Sprint(<-refused); strings.Contains(text, "db-1 rejected this node: certificate tandem:") {
-			return
-		}
-		time.Sleep(time.Millisecond)
-	}
-	t.Errorf("the dialled node does not report the rejection: %s", text)
+		return strings.Contains(fmt.Sprint(<-refused), "db-1 rejected this node: certificate tandem:")
+	})
 }

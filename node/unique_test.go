@@ -49,7 +49,7 @@ func writeEmail(t *testing.T, wirings []*bus.Wiring, op shard.Op, id, email stri
 			}
 			m.ID, m.Deadline = 2, host.Clock()+int64(10*time.Second)
 
-			got := connect(t, wirings[shard.InitialView(nodetest.Layout, r.Shard).Leader]).askServed(m)
+			got := connect(t, wirings[shard.InitialView(testLayout, r.Shard).Leader]).askServed(m)
 			if got.Kind != wire.Outcome {
 				t.Fatalf("operation %d on %s: got %+v, want an outcome", op, id, got)
 			}
@@ -65,7 +65,7 @@ func writeEmail(t *testing.T, wirings []*bus.Wiring, op shard.Op, id, email stri
 
 // Only the backup replica's node purges, so it cannot rely on the leader's purge to sweep.
 func TestAPurgeRemovesStaleReservations(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slow.Test(t, "a purge waits 20 s for the old WAL segments to expire")
 	t.Parallel()
 	wirings := startUnique(t)
 
@@ -74,11 +74,11 @@ func TestAPurgeRemovesStaleReservations(t *testing.T) {
 	for len(emails) < 3 {
 		email := rand.Text()
 		id := shard.ReservationID("email", email)
-		if s, _ := shard.ShardOf(nodetest.Layout, id); s == 0 {
+		if s, _ := shard.ShardOf(testLayout, id); s == 0 {
 			emails, keys = append(emails, email), append(keys, string(shard.AppendKey(nil, 0, id)[2:]))
 		}
 	}
-	view := shard.InitialView(nodetest.Layout, 0)
+	view := shard.InitialView(testLayout, 0)
 	deleted := rand.Text()
 	for leaderOf(deleted) != 2 { // not on the backup's node, whose manifest could keep a user's id
 		deleted = rand.Text()

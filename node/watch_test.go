@@ -45,24 +45,21 @@ func TestWatchShowsWrites(t *testing.T) {
 	for leaderOf(fmt.Sprint(other)) != leaderOf(id) {
 		other++
 	}
-	client.ask(write(fmt.Sprint(other), shard.Create, 1))
-	client.ask(write(id, shard.Create, 2))
-	client.ask(write(id, shard.Update, 3))
+	client.must(shard.Created, write(fmt.Sprint(other), shard.Create, 1))
+	client.must(shard.Created, write(id, shard.Create, 2))
+	client.must(shard.Updated, write(id, shard.Update, 3))
 	for _, op := range []string{"create", "update"} {
 		if text := hear(); !strings.Contains(text, `"op":"`+op+`","id":"`+id+`"`) {
 			t.Errorf("got %s, want a %s", text, op)
 		}
 	}
 	raw.Close()
-	for n := byte(4); len(lead.Events.Slots) > 0 || lead.Events.WantsWrites.Load(); n++ {
-		if n == 255 {
-			t.Fatal("the subscriber's slot was not freed after it disconnected")
-		}
-		client.ask(write(id, shard.Update, n))
-		time.Sleep(10 * time.Millisecond)
-	}
-	for text, want := range map[string]string{"WATCH all": admin.WatchUsage, "WATCH shard 99": "from 0 to 23",
-		"WATCH id": admin.WatchUsage, "WATCH shard x": "from 0 to 23", "WATCH id " + strings.Repeat("x", 200): "1 to 128"} {
+	eventually(t, "the subscriber's slot is freed", func() bool {
+		writeAll(t, client, []string{id}, shard.Update, "Ada") // the node notices the close when it sends an event
+		return len(lead.Events.Slots) == 0 && !lead.Events.WantsWrites.Load()
+	})
+	for text, want := range map[string]string{"WATCH all": admin.WatchUsage, "WATCH shard 99": "from 0 to 5",
+		"WATCH id": admin.WatchUsage, "WATCH shard x": "from 0 to 5", "WATCH id " + strings.Repeat("x", 200): "1 to 128"} {
 		if got := line(t, lead, text); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want it to contain %q", text, got, want)
 		}

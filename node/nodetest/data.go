@@ -40,11 +40,14 @@ func Log(s int, first, last, epoch uint64) (entries []shard.Entry) {
 }
 
 // IDs returns n user IDs that belong to shard s.
-func IDs(s, n int) []string {
+func IDs(s, n int) []string { return IDsIn(Layout, s, n) }
+
+// IDsIn is IDs for another layout.
+func IDsIn(l shard.Layout, s, n int) []string {
 	ids := []string{}
 	for i := 0; len(ids) < n; i++ {
 		id := fmt.Sprint("user-", i)
-		if owner, _ := shard.ShardOf(Layout, id); owner == s {
+		if owner, _ := shard.ShardOf(l, id); owner == s {
 			ids = append(ids, id)
 		}
 	}
@@ -53,9 +56,12 @@ func IDs(s, n int) []string {
 }
 
 // SortByKey sorts IDs in list order.
-func SortByKey(ids []string) []string {
+func SortByKey(ids []string) []string { return SortByKeyIn(Layout, ids) }
+
+// SortByKeyIn is SortByKey for another layout.
+func SortByKeyIn(l shard.Layout, ids []string) []string {
 	key := func(id string) string {
-		_, bucket := shard.ShardOf(Layout, id)
+		_, bucket := shard.ShardOf(l, id)
 		return string(shard.AppendKey(nil, bucket, id))
 	}
 
