@@ -47,6 +47,7 @@ func expectStalledOnlyAfter(t *testing.T, states <-chan diskhealth.State, reques
 
 // A hung disk always makes its node unready, but suspends its leases only if a neighbour's disk is faster.
 func TestHungDiskSuspendsLeasesOnlyIfANeighbourIsFaster(t *testing.T) {
+	t.Parallel()
 	w, states := monitoredWiring(t)
 	beginTurn(w.DiskHealth, bus.WALLoop, true)
 	for deadline := time.Now().Add(30 * time.Second); status.DiskHang(w.DiskStats) == ""; time.Sleep(10 * time.Millisecond) {
@@ -76,6 +77,7 @@ func TestHungDiskSuspendsLeasesOnlyIfANeighbourIsFaster(t *testing.T) {
 // A hang of the WAL loop is detected outside writes too. Here the loop hangs while it starts a new segment on an idle
 // node.
 func TestHangInIdleRotationIsDetected(t *testing.T) {
+	t.Parallel()
 	w, states := monitoredWiring(t)
 	part := store.RaftPart(store.RaftFamilyID(w.DB), nil, nil)
 	l := nodetest.Store(t, w, nodetest.BeginWAL(t, w), part)
@@ -96,6 +98,7 @@ func TestHangInIdleRotationIsDetected(t *testing.T) {
 
 // Scans wait for the RocksDB loop, so a hang there is noticed even if too few writes arrive to fill its queue.
 func TestHangInRocksDBLoopIsDetected(t *testing.T) {
+	t.Parallel()
 	w, states := monitoredWiring(t)
 	w.RocksDB = make(chan bus.RocksDBWork)
 	go RunRocksDB(WireRocksDB(w))

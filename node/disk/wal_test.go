@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/slow"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
@@ -69,7 +70,8 @@ func TestLightWritesRarelyStartASegment(t *testing.T) {
 	stored := startDisk(t, w)
 	go RunPruning(&w.Node, WirePruning(w), nil)
 
-	const writes = 120 // enough time for a flush, which must not end a segment either
+	// 32 writes overflow two of the smallest segments. 120 leave time for a flush, which must not end a segment either.
+	writes := slow.Size[uint64](120, 32)
 	for lsn := uint64(1); lsn <= writes; lsn++ {
 		w.Disk <- []store.Part{writePart(w.DB, 0, lsn)}
 		awaitReports(t, stored, 1)
@@ -101,6 +103,7 @@ func TestRaftsWritesDoNotEnlargeTheWAL(t *testing.T) {
 
 // The writes never pause for an idle flush, are too few for one by size, and do not fill the burst's last segment.
 func TestTheWALShrinksUnderATrickleAfterABurst(t *testing.T) {
+	slow.Test(t, "it waits for the 20 s for which the WAL keeps a closed segment")
 	t.Parallel()
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	stored := startDisk(t, w)

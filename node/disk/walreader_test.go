@@ -66,6 +66,7 @@ func expectEntries(t *testing.T, requests chan<- WALRequest, s int, first, count
 // One pass over the log serves several shards, whatever the order and the positions of the requests. The reader
 // remains usable after it has reached the end.
 func TestReaderServesShardsInTurn(t *testing.T) {
+	t.Parallel()
 	_, requests := startReader(t, 3000)
 	requests <- WALRequest{Shard: 5, First: 400}
 	expectEntries(t, requests, 2, 1000, 500, 1499)
@@ -79,6 +80,7 @@ func TestReaderServesShardsInTurn(t *testing.T) {
 
 // Entries of a shard that is not requested do not pile up while another one is read.
 func TestReaderDropsAnOverflowingReadahead(t *testing.T) {
+	t.Parallel()
 	_, requests := startReader(t, 4000)
 	requests <- WALRequest{Shard: 5, First: 1}
 	expectEntries(t, requests, 2, 1, 4000, 4000)
@@ -87,6 +89,7 @@ func TestReaderDropsAnOverflowingReadahead(t *testing.T) {
 
 // A single batch may exceed the readahead limit.
 func TestReaderHandlesALargeBatch(t *testing.T) {
+	t.Parallel()
 	wiring, requests := startReader(t, 1)
 	entries := []shard.Entry{}
 	for lsn := uint64(2); lsn <= 4096; lsn++ {
@@ -102,6 +105,7 @@ func TestReaderHandlesALargeBatch(t *testing.T) {
 // An entry that is missing, or exists only with an epoch that the request's history does not have, gives an error
 // instead of a gap.
 func TestReaderIgnoresOtherHistories(t *testing.T) {
+	t.Parallel()
 	_, requests := startReader(t, 20)
 	for _, c := range []struct {
 		name        string
@@ -127,6 +131,7 @@ func TestReaderIgnoresOtherHistories(t *testing.T) {
 
 // An open reader continues in segments that were started after it was opened.
 func TestReaderContinuesInNewSegments(t *testing.T) {
+	t.Parallel()
 	wiring, requests := startReader(t, 100)
 	expectEntries(t, requests, 2, 1, 50, 50)
 	lsn, l := uint64(101), nodetest.BeginWAL(t, wiring)
@@ -154,6 +159,7 @@ func TestReaderContinuesInNewSegments(t *testing.T) {
 
 // If the WAL cannot be opened, the following requests fail for every shard.
 func TestReaderFailsIfTheWALCannotBeOpened(t *testing.T) {
+	t.Parallel()
 	wiring := *logWiring(t, 60)
 	behind := bus.IndexUpdate{Sequence: 1000, Positions: []bus.StoredPosition{{Shard: 2, LSN: 800},
 		{Shard: 5, LSN: 800}}}

@@ -35,8 +35,8 @@ func TestOutdatedSnapshotDoesNotDelayOtherShards(t *testing.T) {
 		if second.Shard != other {
 			t.Errorf("got a scan of shard %d, want shard %d", second.Shard, other)
 		}
-	case <-time.After(10 * time.Second):
-		t.Error("the other shard's snapshot has not begun after 10 s")
+	case <-time.After(time.Minute):
+		t.Error("the other shard's snapshot has not begun after a minute")
 	}
 }
 

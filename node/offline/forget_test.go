@@ -49,6 +49,10 @@ func TestForgetRefusesACopyThatIsNeededAndNotExported(t *testing.T) {
 		tables, _ := filepath.Glob(dir + "/*.sst")
 		_ = os.Truncate(tables[len(tables)-1], 10)
 	}
+	var originals []string // by kind; copying one is much cheaper than creating its store
+	for kind := range 3 {
+		originals = append(originals, droppedCopy(t, replica.AsideKind(kind)))
+	}
 	all, none := []bool{true, true, true}, []bool{false, false, false}
 
 	for name, c := range map[string]struct {
@@ -69,7 +73,10 @@ func TestForgetRefusesACopyThatIsNeededAndNotExported(t *testing.T) {
 			[]bool{replica.Uncertain: true, replica.Leftover: true, replica.Proof: false}},
 	} {
 		for kind, goes := range c.goes {
-			dir := droppedCopy(t, replica.AsideKind(kind))
+			dir := filepath.Join(t.TempDir(), filepath.Base(originals[kind]))
+			if err := os.CopyFS(dir, os.DirFS(originals[kind])); err != nil {
+				t.Fatal(err)
+			}
 			c.before(dir)
 			err := Forget{Dir: dir}.Run(io.Discard)
 			if _, statErr := os.Stat(dir + "/CURRENT"); (err == nil) != goes || (statErr != nil) != goes {

@@ -82,6 +82,7 @@ func writeAndFlush(t *testing.T, db store.DB, part store.Part) {
 // Shard 1 is being moved to this node when the purge begins. Shard 2 arrives during the purge, and shard 0 leaves.
 // Shard 3 never has a column family.
 func TestPurgeCoversReplicasThatMove(t *testing.T) {
+	t.Parallel()
 	const name = "Qx7vK2mZp9Lw4Rt8"
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1, 2)
 	storeDeletedUser(t, w.DB, 1, name)
@@ -151,6 +152,7 @@ func TestPurgeSkipsAReplicaThatLeavesBeforeItsTurn(t *testing.T) {
 
 // Shard 0 moves away. Its event log must disappear from STATUS and the metrics.
 func TestReclaimForgetsAReplicaThatLeaves(t *testing.T) {
+	t.Parallel()
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1)
 	w.Retention.For = space.Forever
 	var states atomic.Pointer[[]replica.State]

@@ -107,6 +107,7 @@ func TestAWrongSampleCostsOneCompaction(t *testing.T) {
 
 // The records of an array can be many times the size of its user, and must not pass for garbage.
 func TestIndexedArraysAreNotReclaimed(t *testing.T) {
+	t.Parallel()
 	const users = 2000
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
 	elements := strings.Join(strings.Split("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ", ""), `","`)
@@ -136,6 +137,7 @@ func TestIndexedArraysAreNotReclaimed(t *testing.T) {
 }
 
 func TestReclaimReportsACorruptFile(t *testing.T) {
+	t.Parallel()
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0, 1)
 	w.Retention.For = int64(time.Hour)
 	w.Ages.Store(&shard.Ages{})

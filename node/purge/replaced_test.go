@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/slow"
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/node/store"
@@ -16,6 +17,7 @@ import (
 // Jobs call the store without regard to drops. Whether the column family is missing, or replaced during the call, no
 // call may crash, report corruption, or make RocksDB reject writes.
 func TestJobsSurviveTheReplacementOfAFamily(t *testing.T) {
+	t.Parallel()
 	db := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0).DB
 	jobs := []func() error{
 		func() error { store.Compact(db, 0, space.AllBuckets()); return nil },
@@ -64,7 +66,7 @@ func TestJobsSurviveTheReplacementOfAFamily(t *testing.T) {
 		}()
 	}
 
-	for range 30 {
+	for range slow.Size(30, 10) {
 		if _, err := store.ChangeFamily(db, 0, store.RenewCopy); err != nil {
 			t.Fatal(err)
 		}

@@ -60,6 +60,7 @@ func fillStore(t *testing.T, db store.DB, dir string, saved []views.SavedEntry, 
 // In this cluster, db-4 is replacing db-1. The directory of db-0 was copied before the replacement began, and that of
 // db-4 after shard 0 had moved.
 func TestRecoverDirectoriesWithAndWithoutASlot(t *testing.T) {
+	t.Parallel()
 	dirs := []string{t.TempDir(), t.TempDir()}
 	old, _, oldMember := newStore(t, dirs[0], 0, "db-0,db-1,db-2,db-3")
 	added, identity, addedMember := newStore(t, dirs[1], 4, "")
@@ -117,6 +118,7 @@ func TestRecoverDirectoriesWithAndWithoutASlot(t *testing.T) {
 
 // The directory of db-0 was copied in the oldest format and before the first index, and that of db-1 after it.
 func TestRecoveryKeepsTheIndexesAndTheirFormat(t *testing.T) {
+	t.Parallel()
 	recoversIndexes(t, index.Fields{})
 	recoversIndexes(t, index.Fields{shard.NumIndexes + 3: "attributes.org"})
 	recoversIndexes(t, index.Fields{shard.NumIndexes: "attributes.address.city"})

@@ -154,7 +154,7 @@ func finish(t *testing.T, state views.State) views.State {
 }
 
 func TestCopiesFromAnyMomentsOfAnOperation(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it plans 900 recoveries from random copies")
 	for _, in := range []shard.Intent{
 		{Kind: shard.AddNode, Name: "db-4", Address: "db-4:7000"},
 		{Kind: shard.DrainNode, Leaving: "db-1"},

@@ -60,6 +60,7 @@ func planFor(t *testing.T, dirs []string) (Plan, string) {
 }
 
 func TestRecoverAppendsAWitnessSuffix(t *testing.T) {
+	t.Parallel()
 	dirs := witnessedCopies(t, shard.Position{Epoch: 1, LSN: 3}, 0)
 
 	p, report := planFor(t, dirs)
@@ -119,6 +120,7 @@ func TestAnAppendedSuffixMaintainsFieldIndexes(t *testing.T) {
 }
 
 func TestRecoverReportsASuffixThatItCannotUse(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		base    shard.Position
 		missing uint64
@@ -140,6 +142,7 @@ func TestRecoverReportsASuffixThatItCannotUse(t *testing.T) {
 // A node that was a witness while no writes arrived keeps an empty suffix for some seconds afterwards. That must not be
 // reported as lost writes.
 func TestRecoverIgnoresASuffixWithoutEntries(t *testing.T) {
+	t.Parallel()
 	p, _ := planFor(t, witnessedCopies(t, shard.Position{Epoch: 1, LSN: 6}, 0))
 	suffix := p.Stores[2].Suffixes[0]
 	suffix.Base = suffix.End
@@ -153,6 +156,7 @@ func TestRecoverIgnoresASuffixWithoutEntries(t *testing.T) {
 // In a rolling copy, the witness is copied after the backup has returned and caught up. It has meanwhile deleted the
 // start of its suffix, so a gap separates the rest from the backup's earlier copy.
 func TestRecoverNeedsOnlyASuffixThatStandsInForAReplica(t *testing.T) {
+	t.Parallel()
 	dirs := witnessedCopies(t, shard.Position{Epoch: 1, LSN: 6}, 0)
 	witnessed := shard.View{Epoch: 3, Leader: 0, Backup: 1, Witness: shard.Witness{Node: 2, Named: 2}}
 	intact := &shard.ColdReplica{At: shard.Position{Epoch: 1, LSN: 2}, InSync: true}

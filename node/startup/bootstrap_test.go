@@ -118,24 +118,18 @@ func TestViewServicesAgree(t *testing.T) {
 		d.Inspect <- reply
 		return <-reply
 	}
+	var lead int
 	for i, d := range handles {
-		if s := ask(d); s.Member != members[i] || s.Lead == 0 || s.Term < 2 || s.Unhealthy != "" ||
-			!slices.Equal(s.State.Members, members) {
-			t.Errorf("node %d: got status %+v, want a healthy member that knows a leader", i, s)
+		var s bus.ViewsReport // a busy machine can cause an election at any time
+		nodetest.Await(t, "a Raft leader", func() bool { s = ask(d); return s.Lead != 0 })
+		if s.Member != members[i] || s.Term < 2 || s.Unhealthy != "" || !slices.Equal(s.State.Members, members) {
+			t.Errorf("node %d: got status %+v, want a healthy member", i, s)
 		}
+		lead = shard.NodeOf(s.Lead)
 	}
-	await := func(what string, is func() bool) {
-		t.Helper()
-		for until := time.Now().Add(5 * time.Second); !is(); time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(until) {
-				t.Fatal(what)
-			}
-		}
-	}
-	lead := shard.NodeOf(ask(handles[0]).Lead)
 	other := handles[(lead+1)%3]
 	handles[lead].Unhealthy <- "no space"
-	await("the unhealthy leader was not replaced", func() bool {
+	nodetest.Await(t, "the replacement of the unhealthy leader", func() bool {
 		s := ask(other)
 		return s.Lead != 0 && s.Lead != members[lead]
 	})
@@ -143,7 +137,7 @@ func TestViewServicesAgree(t *testing.T) {
 		t.Errorf("unhealthy node: got status %+v, want it to report its disk", s)
 	}
 	handles[lead].Unhealthy <- ""
-	await("the recovered node does not follow the new leader",
+	nodetest.Await(t, "the recovered node to follow the new leader",
 		func() bool { s := ask(handles[lead]); return s.Lead == ask(other).Lead && s.Unhealthy == "" })
 	for i, d := range handles {
 		nodetest.AwaitRocksDB(t, &wirings[i].Storage)

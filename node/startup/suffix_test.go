@@ -53,6 +53,7 @@ func appendToWAL(t *testing.T, db store.DB, log wal.Log, part store.Part) {
 }
 
 func TestSuffixSurvivesRestarts(t *testing.T) {
+	t.Parallel()
 	for _, beside := range []string{"nothing", "an interrupted snapshot", "a leftover copy"} {
 		for _, flushed := range []bool{false, true} {
 			wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, witnessed)
@@ -104,6 +105,7 @@ func TestSuffixSurvivesRestarts(t *testing.T) {
 // A damaged suffix must be reported as corrupt, never as empty. A backup that is told that the suffix is empty would
 // take over without the writes in it.
 func TestDamagedSuffixIsCorruptAndNeverEmpty(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ key, value, want string }{
 		{store.SuffixKey, "", "no description"},
 		{store.SuffixKey, "\xc1", "decoding its description"},

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/slow"
 	"tandem/shard"
 )
 
@@ -57,7 +58,7 @@ func TestAcrossVersions(t *testing.T) {
 	checkAcross(t, db, &state)
 
 	rng := rand.New(rand.NewPCG(state.LSN, 1))
-	for s := range acrossShards {
+	for s := 0; s < acrossShards; s += slow.Size(1, 4) {
 		writeAcross(t, db, s, &state, rng, acrossUsers, false)
 		writeAcross(t, db, s, &state, rng, 50, true)
 		for range s + 1 {
@@ -95,7 +96,7 @@ func writeAcross(t *testing.T, db DB, s int, state *acrossState, rng *rand.Rand,
 		t.Fatal(err)
 	}
 
-	for deadline := time.Now().Add(time.Minute); isCompacting(db, s); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); isCompacting(db, s); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("the compactions of shard %d do not end", s)
 		}

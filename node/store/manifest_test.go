@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/shard/space"
 )
@@ -74,17 +75,17 @@ func TestRenewManifestDuringOtherFlushes(t *testing.T) {
 	t.Parallel()
 	db := openIndexed(t)
 
-	const puts = 60
+	puts := slow.Size[byte](60, 18)
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		for i := range byte(puts) {
+		for i := range puts {
 			if err := PutLocal(db, PurgeKey, []byte{i + 1}); err != nil {
 				t.Error(err)
 			}
 		}
 	})
 
-	for range 20 {
+	for range puts / 3 {
 		before, _ := manifests(db)
 		if err := RenewManifest(db); err != nil {
 			t.Error(err)

@@ -244,7 +244,7 @@ func readLogFrom(t *testing.T, db DB, from uint64) (read []uint64) {
 // The power fails with every subset of the blocks in flight lost. It fails again after the replay, after the old
 // segment has become obsolete, and during the first writes to a new one.
 func TestPowerLossDuringOverlappingWritesAndRecovery(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it recovers a store four times for each of 32 sets of lost blocks")
 	t.Parallel()
 	original, segment, appender := overlappedStore(t)
 

@@ -9,11 +9,16 @@ func TestFlushesAndCompactionsRest(t *testing.T) {
 	db, _ := layeredShard(t)
 	defer Close(db)
 
+	values := make([][]byte, garbageUsers+8)
+	for i := range values {
+		values[i] = noise(i, 300)
+	}
+
 	// Each flush writes 3 MB, and four start a compaction. That is many steps on any CPU.
 	flush := func() {
 		for round := range 8 {
 			for n := range garbageUsers {
-				mustDo(t, db.rocks.PutCF(db.write, firstHandle(db), garbageKey(n), noise(round+n, 300)))
+				mustDo(t, db.rocks.PutCF(db.write, firstHandle(db), garbageKey(n), values[round+n]))
 			}
 			mustDo(t, FlushShard(db, 0))
 		}

@@ -107,7 +107,7 @@ func checkSegments(dir string) error {
 // Whichever unsynced renames, creations and removals a power loss undoes, the WAL is intact and has every acknowledged
 // batch.
 func TestPowerLossKeepsTheWALWithoutUnsyncedNames(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it traces another process, and checks each state that a power loss could leave")
 	t.Parallel()
 	root := t.TempDir()
 	ours := func(name string) bool { return name == "volume" || name == "data" || strings.HasSuffix(name, "wal") }
@@ -160,7 +160,7 @@ func asideScript(root string) error {
 // A power loss while a store is set aside never leaves part of it to be opened, and the next start ends up with all of
 // it in one directory.
 func TestPowerLossNeverSplitsAStoreThatIsSetAside(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it traces another process, and checks each state that a power loss could leave")
 	t.Parallel()
 	root := t.TempDir()
 	for _, name := range asideFiles {
@@ -232,7 +232,7 @@ func filesScript(root string) error {
 
 // A file beside the store survives a power loss once the call that writes it has returned.
 func TestPowerLossKeepsTheFilesBesideTheStore(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it traces another process, and checks each state that a power loss could leave")
 	t.Parallel()
 	losePower(t, "files", t.TempDir(), func(string) bool { return true }, func(dir, printed string) error {
 		if printed == "" || printed == "done" {

@@ -218,7 +218,7 @@ func readStore(dir string) (users map[string]uint64, r format.Recovery, err erro
 // device. It is stopped at random moments and the image is copied, which loses whatever the kernel has not yet written
 // back. The test needs root and loop devices.
 func TestPowerLoss(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it mounts a file system, and copies its image at each power loss")
 	if os.Getuid() != 0 {
 		t.Skip("mounting a file system requires root")
 	}

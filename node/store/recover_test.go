@@ -109,7 +109,7 @@ func numbersIn(file []byte) []uint64 {
 // the batch is known to have been synced.
 func TestTornAppendIsNotCorruption(t *testing.T) {
 	t.Parallel()
-	_, file, parts, ends := loggedBatches(t, 60)
+	_, file, parts, ends := loggedBatches(t, slow.Size(60, 20))
 	if whole := numbersIn(file); len(whole) != len(parts) {
 		t.Fatalf("got %d intact batches, want %d", len(whole), len(parts))
 	}
@@ -140,7 +140,7 @@ func TestTornAppendIsNotCorruption(t *testing.T) {
 // unaffected shard, but only if no later batch head has the shard's count of parts, which would prove that none was
 // lost. After a reboot, a lost last batch need not be reported as corruption, since it may never have been stored.
 func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it reads the whole WAL again for each of 900 flipped bits")
 	t.Parallel()
 	_, file, parts, ends := loggedBatches(t, 60)
 	last := uint64(len(parts))
@@ -182,7 +182,7 @@ func TestFlippedBitInTheWALIsCorruption(t *testing.T) {
 
 // After replaying a corrupt WAL, every shard that the verdict does not list has all its users.
 func TestReplayMatchesTheVerdict(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it replays twelve corrupt copies of a store")
 	t.Parallel()
 	path, file, parts, ends := loggedBatches(t, 40)
 	held := heldBy(testLayout, 0)

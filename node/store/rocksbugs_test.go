@@ -202,7 +202,7 @@ func checkGets(t *testing.T, db DB, l leveled) (failed int) {
 // Wherever a table file is corrupt, a point read returns the right user or an error: never "not found", an older
 // version, a wiped user or an empty value. The end of the file has its filter, index, range deletions and properties.
 func TestAGetNeverHidesAnUnreadableBlock(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it copies and reads a store for each of 44 corrupt places")
 	t.Parallel()
 	l := leveledStore(t)
 	file := tablesAt(l.db, familyName(0), 1)[1]

@@ -13,6 +13,7 @@ import (
 
 	"github.com/linxGnu/grocksdb"
 
+	"tandem/internal/slow"
 	"tandem/shard"
 )
 
@@ -71,7 +72,7 @@ func TestOneScanServesWalksWithAnyBounds(t *testing.T) {
 		if hasTwo := scan.live != nil; hasTwo != (round > 10) {
 			t.Errorf("round %d: the scan has a second iterator: %v", round, hasTwo)
 		}
-		for range 100 {
+		for range slow.Size(100, 20) {
 			from, to, most := someKey(), someKey(), 1+rng.IntN(200)
 			from, to = min(from, to), max(from, to)
 			first, _ := slices.BinarySearch(sorted, from)

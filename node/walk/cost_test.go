@@ -99,7 +99,7 @@ func someCostlyQuery(rng *rand.Rand, users int) (q search.Query) {
 
 // The bound is that of docs/internals/requests.md, in the units of package search.
 func TestNoIndexMakesAQueryMuchDearerThanAScan(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it compares the costs of many queries over 9,000 indexed users")
 	const users = 9000
 	const slack = 3300 // 1 ms, since two nodes of three share the 2 ms
 	rng := rand.New(rand.NewPCG(5, 6))

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/shard/space"
 	"tandem/shard/views"
@@ -139,10 +140,7 @@ func zonings(nodes, largest int) (all []shard.Zones) {
 }
 
 func TestAnyNodeCanBeHealed(t *testing.T) {
-	most := shard.MaxGrownNodes
-	if testing.Short() {
-		most = 9
-	}
+	most := slow.Size(shard.MaxGrownNodes, 9)
 	for nodes := shard.MinNodes; nodes <= most; nodes++ {
 		for _, zones := range zonings(nodes, nodes) {
 			state, survey := withDeadNode(nodes)

@@ -11,7 +11,7 @@ import (
 // TestServiceLeaderKilled repeatedly kills the Raft leader, and measures how long it takes until all survivors know a
 // change that one of them proposes.
 func TestServiceLeaderKilled(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slow.Test(t, "it simulates 600 failovers to find the slowest")
 	const (
 		kills = 300
 		limit = 200 * time.Millisecond // the share of the 250 ms failover budget that Raft may take

@@ -24,14 +24,13 @@ func decoded(t *testing.T, state State) State {
 }
 
 func TestServiceRecordsRoundTrip(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
 	state := someState()
 	wantState(t, "decoded state", decoded(t, state), state)
 
 	t.Run("corrupt bytes cause no panic", func(*testing.T) {
 		whole := packNumbers(stateNumbers(state))
 		chance := rand.New(rand.NewPCG(1, 1))
-		for range 20_000 {
+		for range slow.Size(20_000, 500) {
 			data := slices.Clone(whole[:1+chance.IntN(len(whole))])
 			data[chance.IntN(len(data))] = byte(chance.Uint32())
 

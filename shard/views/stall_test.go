@@ -15,7 +15,7 @@ import (
 // A stall of all disks blocks the leader, and also the candidate that is storing its own vote. Whichever is heard first
 // after the stall, the cluster does not wait for another election timeout (rule R12).
 func TestServiceAfterAStallOfACandidate(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slow.Test(t, "it simulates 600 clusters to find the slowest election")
 	const limit = 40 * time.Millisecond // an election timeout is at least 60 ms
 
 	for _, nodes := range []int{3, 5} {
