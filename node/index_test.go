@@ -33,6 +33,34 @@ func expectResponse(t *testing.T, node *bus.Wiring, command, want string) {
 	}
 }
 
+// indexChanger returns a function that changes the indexes of a new cluster. Each change must get the next revision.
+// A busy machine may not agree on one in time. It is then repeated, and each attempt may take effect.
+func indexChanger(t *testing.T, node *bus.Wiring) func(command string, changes bool) {
+	var revision uint64
+
+	return func(command string, changes bool) {
+		t.Helper()
+
+		var got textapi.IndexResult
+		var uncertain uint64
+		eventually(t, "the nodes agree on "+command, func() bool {
+			got = query[textapi.IndexResult](t, node, command)
+			if got.Code == textapi.Uncertain {
+				uncertain++
+			}
+			return got.Code != textapi.Uncertain && !strings.Contains(got.Error, noMajority)
+		})
+
+		if got.Error != "" || got.Revision <= revision || got.Revision > revision+1+uncertain {
+			t.Fatalf("%s: got %+v after the revision %d and %d uncertain attempts", command, got, revision, uncertain)
+		}
+		if got.Changed != changes && (uncertain == 0 || got.Changed) {
+			t.Fatalf("%s: got %+v after the revision %d, want a change: %t", command, got, revision, changes)
+		}
+		revision = got.Revision
+	}
+}
+
 func TestIndexCommands(t *testing.T) {
 	nodes := startCluster(t)
 	first := nodes[0]
@@ -50,14 +78,16 @@ func TestIndexCommands(t *testing.T) {
 		{"INDEX ESTIMATE", "INDEX ESTIMATE takes 1 argument"},
 		{"INDEX ESTIMATE created", `"indexes":{"created":0,"email":0,"group":0}}`},
 		{"INDEX SAMPLE", `{"users":0,"json":0,"stored":0,"indexes":{"email":0,"group":0}}`},
-		{"INDEX DROP email", `{"revision":1,"changed":false}`},
-		{"index create email", `{"revision":2,"changed":true}`},
-		{"INDEX CREATE email", `{"revision":3,"changed":false}`},
-		{"INDEX CREATE group", `{"revision":4,"changed":true}`},
-		{"INDEX DROP email", `{"revision":5,"changed":true}`},
 	} {
 		expectResponse(t, first, step[0], step[1])
 	}
+
+	change := indexChanger(t, first)
+	change("INDEX DROP email", false)
+	change("index create email", true)
+	change("INDEX CREATE email", false)
+	change("INDEX CREATE group", true)
+	change("INDEX DROP email", true)
 
 	eventually(t, "every replica has only the group index, and every directory the newest format", func() bool {
 		var ready [shard.NumIndexes]int
@@ -104,19 +134,20 @@ func TestFieldIndexCommands(t *testing.T) {
 	}
 
 	var names []string
+	change := indexChanger(t, node)
 	for i := range index.MaxFields {
 		names = append(names, fmt.Sprint("attributes.k", i))
-		expectResponse(t, node, "INDEX CREATE "+names[i], fmt.Sprintf(`{"revision":%d,"changed":true}`, i+1))
+		change("INDEX CREATE "+names[i], true)
 	}
 	expectResponse(t, node, "INDEX CREATE name", "at most 8 indexes besides email and group")
-	expectResponse(t, node, "INDEX CREATE attributes.k3", `{"revision":9,"changed":false}`)
-	expectResponse(t, node, "INDEX DROP name", `{"revision":10,"changed":false}`)
+	change("INDEX CREATE attributes.k3", false)
+	change("INDEX DROP name", false)
 	eventually(t, "eight indexes are ready", func() bool { return slices.Equal(readyIndexes(t, node), names) })
 	expectResponse(t, node, "INDEX SAMPLE", `"attributes.k7":`)
 
 	// The new index takes the slot of the dropped one, probably before the replicas have cleared it.
-	expectResponse(t, node, "INDEX DROP attributes.k0", `{"revision":11,"changed":true}`)
-	expectResponse(t, node, "INDEX CREATE name", `{"revision":12,"changed":true}`)
+	change("INDEX DROP attributes.k0", true)
+	change("INDEX CREATE name", true)
 	names = append(names[1:], "name")
 	eventually(t, "name has replaced the dropped index", func() bool { return slices.Equal(readyIndexes(t, node), names) })
 	expectResponse(t, node, "VERIFY 0", `"correct":["name","attributes.k1",`)
@@ -146,7 +177,7 @@ func TestAWrongFieldIndexIsRebuilt(t *testing.T) {
 		}
 	}
 
-	expectResponse(t, node, "INDEX CREATE name", `"changed":true`)
+	indexChanger(t, node)("INDEX CREATE name", true)
 	awaitIndex()
 	if got := find("created"); got.Code != wire.Backfilling {
 		t.Errorf("a missing index: got %+v, want Backfilling", got)

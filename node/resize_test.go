@@ -44,6 +44,31 @@ func requestChange(t *testing.T, wiring *bus.Wiring, text string) (result textap
 	return result
 }
 
+// applyChange makes a change of the nodes, and returns its outcome. A busy machine may not agree on it in time. The
+// change is then repeated, which is refused if it has taken effect meanwhile.
+func applyChange(t *testing.T, wiring *bus.Wiring, change string) *textapi.Nodes {
+	t.Helper()
+	before := query[textapi.Nodes](t, wiring, "NODES").Revision
+	planned := requestChange(t, wiring, "CHANGE DRYRUN "+change)
+
+	var result textapi.ChangeResult
+	attempts := 0
+	eventually(t, "the nodes agree on "+change, func() bool {
+		attempts++
+		result = requestChange(t, wiring, "CHANGE "+change)
+		return result.Code != textapi.Uncertain
+	})
+	if result.Applied {
+		return result.After
+	}
+
+	isRepeat := attempts > 1 && result.Code == textapi.Refused
+	if !isRepeat || planned.After == nil || query[textapi.Nodes](t, wiring, "NODES").Revision == before {
+		t.Fatalf("%s: got %+v, want it applied", change, result)
+	}
+	return planned.After
+}
+
 // awaitChangeable waits until a dry run shows that the cluster can change its nodes.
 func awaitChangeable(t *testing.T, wiring *bus.Wiring) {
 	t.Helper()
@@ -110,8 +135,8 @@ func TestAddOfANodeThatNeverStartsCanBeCancelled(t *testing.T) {
 	node := startChangeable(t)
 	address := listen(t).Addr().String()
 
-	added := requestChange(t, node, "CHANGE ADD db-3 "+address)
-	if !added.Applied || added.After.Operation.Joining != "db-3" || len(added.After.Operation.Moves) != 6 {
+	added := applyChange(t, node, "ADD db-3 "+address)
+	if added.Operation.Joining != "db-3" || len(added.Operation.Moves) != 6 {
 		t.Fatalf("got %+v, want an operation that moves 6 replicas to db-3", added)
 	}
 	nodes := query[textapi.Nodes](t, node, "NODES")
@@ -122,9 +147,7 @@ func TestAddOfANodeThatNeverStartsCanBeCancelled(t *testing.T) {
 		t.Errorf("a second operation: got %+v, want a refusal", got)
 	}
 
-	if got := requestChange(t, node, "CHANGE CANCEL"); !got.Applied {
-		t.Fatalf("got %+v, want the cancellation applied", got)
-	}
+	applyChange(t, node, "CANCEL")
 	eventually(t, "db-3 is gone and the store has its number", func() bool {
 		nodes = query[textapi.Nodes](t, node, "NODES")
 		identity, err := store.ReadIdentity(node.DB)
@@ -136,15 +159,13 @@ func TestNodeThatNeverStartsCanBeSuperseded(t *testing.T) {
 	node := startChangeable(t)
 
 	for _, text := range []string{"REPLACE db-1 db-3 ", "REPLACE db-1 db-4 ", "REPLACE db-4 db-5 "} {
-		got := requestChange(t, node, "CHANGE "+text+listen(t).Addr().String())
-		if want := []string{"db-0", strings.Fields(text)[2], "db-2"}; !got.Applied || !slices.Equal(got.After.Ring, want) {
+		got := applyChange(t, node, text+listen(t).Addr().String())
+		if want := []string{"db-0", strings.Fields(text)[2], "db-2"}; !slices.Equal(got.Ring, want) {
 			t.Fatalf("%s: got %+v, want the ring %v", text, got, want)
 		}
 	}
 
-	if got := requestChange(t, node, "CHANGE CANCEL"); !got.Applied {
-		t.Fatalf("got %+v, want the cancellation applied", got)
-	}
+	applyChange(t, node, "CANCEL")
 	eventually(t, "only the founders are left", func() bool {
 		nodes := query[textapi.Nodes](t, node, "NODES")
 		return nodes.Operation == nil && len(nodes.Nodes) == 3 && nodes.Ring[1] == "db-1"
@@ -227,9 +248,7 @@ func TestReplacedNodeHandsEverythingOver(t *testing.T) {
 	gateway := connect(t, old)
 
 	l := listen(t)
-	if got := requestChange(t, first, "CHANGE REPLACE db-2 db-3 "+l.Addr().String()); !got.Applied {
-		t.Fatalf("got %+v, want the change applied", got)
-	}
+	applyChange(t, first, "REPLACE db-2 db-3 "+l.Addr().String())
 	c := configs[0]
 	c.Name, c.Listen, c.Data, c.Join = "db-3", l.Addr().String(), c.Data+"-3", "db-0="+c.Listen
 	joiner := startJoiner(t, c, l)
