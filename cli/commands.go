@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/alecthomas/kong"
 
@@ -92,12 +94,13 @@ const description = "Works with a Tandem cluster through one of its gateways, or
 // --help or a usage error.
 func Run(args []string, in io.Reader, out, log io.Writer) int {
 	var flags commands
-	parser := kong.Must(&flags, grammarOptions(out, log)...)
+	ordered := inGrammarOrder(args)
+	parser := kong.Must(&flags, append(grammarOptions(out, log), withoutOtherCommands(ordered))...)
 	if isCompletionRequest(args) {
 		return complete(parser.Model, args, out)
 	}
 
-	parsed, err := parser.Parse(inGrammarOrder(args))
+	parsed, err := parser.Parse(ordered)
 	parser.FatalIfErrorf(err)
 	gatewaycommand.PreferTokenFile(parsed)
 	gatewaycommand.ReadPipes(parsed)
@@ -116,6 +119,42 @@ func grammarOptions(out, log io.Writer) []kong.Option {
 		valueDecoder(parseKeepPeriod), valueDecoder(parseJSONObject), valueDecoder(parseIDOrEmail),
 		valueDecoder(parseAmount), valueDecoder(parseElement),
 		kong.Help(printGroupedHelp)}
+}
+
+// withoutOtherCommands drops from the grammar all subcommands but the one that args begin with, if they begin with one.
+// Building the whole grammar takes longer than most commands do.
+func withoutOtherCommands(args []string) kong.Option {
+	var others []string
+	isNamed := false
+
+	for field := range reflect.TypeFor[commands]().Fields() {
+		if _, isCommand := field.Tag.Lookup("cmd"); !isCommand {
+			continue
+		}
+		if len(args) > 0 && args[0] == commandName(field.Name) {
+			isNamed = true
+		} else {
+			others = append(others, field.Name)
+		}
+	}
+	if !isNamed {
+		return kong.IgnoreFields()
+	}
+
+	return kong.IgnoreFields(`^commands\.(` + strings.Join(others, "|") + `)$`)
+}
+
+// commandName returns the name that kong gives to a field of commands, such as accept-loss for AcceptLoss.
+func commandName(field string) string {
+	var name []rune
+	for i, r := range field {
+		if i > 0 && unicode.IsUpper(r) {
+			name = append(name, '-')
+		}
+		name = append(name, unicode.ToLower(r))
+	}
+
+	return string(name)
 }
 
 // commandGroups arranges the top-level commands for --help.

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"tandem/client/httpapi"
 )
 
@@ -69,9 +71,25 @@ func TestNegativeGroupIsNoFlag(t *testing.T) {
 	}
 }
 
-// expectUsageError checks that a command fails with a usage error. It runs the command in its own process, because kong
-// exits after such an error.
+// expectUsageError checks that a command line is rejected with exit code 80. Under -short, it starts no process for one
+// that the parser rejects.
 func expectUsageError(t *testing.T, says string, args ...string) {
+	t.Helper()
+	if testing.Short() {
+		var said strings.Builder
+		code, ordered := 0, inGrammarOrder(args)
+		parser := kong.Must(&commands{}, append(grammarOptions(&said, &said), withoutOtherCommands(ordered),
+			kong.Exit(func(got int) { code = got }))...)
+		_, err := parser.Parse(ordered)
+		if parser.FatalIfErrorf(err); code == 80 && strings.Contains(said.String(), says) {
+			return
+		}
+	}
+	expectUsageExit(t, says, args...)
+}
+
+// expectUsageExit checks that a command's process exits with the code 80.
+func expectUsageExit(t *testing.T, says string, args ...string) {
 	t.Helper()
 	command, said := startCommand(t, "unlimited", args...)
 	if _ = command.Wait(); command.ProcessState.ExitCode() != 80 || !strings.Contains(said.String(), says) {
@@ -145,6 +163,31 @@ func TestCompletion(t *testing.T) {
 			t.Errorf("%q: exit code %d and %q, want %q", line, code, got, want)
 		}
 	}
+}
+
+func TestOnlyTheNamedCommandIsBuilt(t *testing.T) {
+	t.Parallel()
+	build := func(args ...string) []*kong.Node {
+		return kong.Must(&commands{}, append(grammarOptions(io.Discard, io.Discard), withoutOtherCommands(args))...).Model.Children
+	}
+
+	all := build()
+	for _, want := range all {
+		if got := build(want.Name, "user"); len(got) != 1 || got[0].Name != want.Name {
+			t.Errorf("%s: got %d commands, want only that one", want.Name, len(got))
+		}
+	}
+	for _, first := range []string{"--help", "--version", "acceptloss", "User", "version-flag"} {
+		if got := build(first); len(got) != len(all) {
+			t.Errorf("%s: got %d commands, want all %d", first, len(got), len(all))
+		}
+	}
+}
+
+func TestAUsageErrorEndsTheProcess(t *testing.T) {
+	t.Parallel()
+	expectUsageExit(t, `did you mean "accept-loss"`, "acceptloss")
+	expectUsageExit(t, "unknown flag --colour", "user", "list", "--colour")
 }
 
 // A gateway waits 5 s for its nodes, and only its response says what is wrong.
