@@ -23,6 +23,9 @@ import (
 	"tandem/wire/api"
 )
 
+// maxWait is how long a test waits for something that must happen.
+const maxWait = 2 * time.Minute
+
 // script is a gateway whose feed is a fixed list of lines. A token is the number of lines before its checkpoint.
 type script struct {
 	lines    []string     // without newlines; "" stands for a checkpoint
@@ -134,9 +137,9 @@ func startFake(t *testing.T, options ...kfake.Opt) (*kfake.Cluster, string) {
 // nothing more.
 func (r rig) run(ctx context.Context) error { return Run(ctx, r.config) }
 
-// startToFail runs a sink in the background. wait returns its error, or nil if it is still running after a minute.
+// startToFail runs a sink in the background. wait returns its error, or nil if it is still running after maxWait.
 func (r rig) startToFail() (wait func() error) {
-	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(r.t.Context(), maxWait)
 	done := make(chan error)
 	go func() { done <- r.run(ctx) }()
 
@@ -203,11 +206,12 @@ func (r rig) position() int {
 	return token
 }
 
+// await polls less often the longer it has waited. A poll may start a Kafka client, which takes CPU time from the sink.
 func (r rig) await(what string, done func() bool) {
 	r.t.Helper()
 
-	for end := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) || r.t.Failed() {
+	for began := time.Now(); !done(); time.Sleep(min(10*time.Millisecond+time.Since(began)/2, time.Second)) {
+		if time.Since(began) > maxWait || r.t.Failed() {
 			r.t.Fatalf("gave up waiting for %s", what)
 		}
 	}

@@ -239,8 +239,13 @@ func TestGapStopsTheSink(t *testing.T) {
 
 func TestBatchesFitTheTopic(t *testing.T) {
 	t.Parallel()
+	events := 3000
+	if testing.Short() {
+		events = 300 // still over a hundred times the topic's limit
+	}
+
 	for _, compression := range []string{"none", "snappy"} {
-		feed := updates(3000)
+		feed := updates(events)
 		cluster, brokers := startFake(t)
 		if err := cluster.CreateTopic("Events", 3, map[string]string{"max.message.bytes": "600"}); err != nil {
 			t.Fatal(err)
