@@ -58,13 +58,13 @@ func TestKeepLosesNoMomentThroughKills(t *testing.T) {
 	begin := manifestIn(dir).Ranges[0].From
 
 	var moments []time.Time // at moments[i], the cluster had i+1 users
-	for round := range 6 {
+	for round := range sized(6, 4) {
 		follower, said := startCommand(t, "unlimited", "backup", dir, "--gateway", source.URL, "--follow",
 			"--interval=1ms", "--keep", keep.String())
 
 		// Kill it in turn at some time after a new copy, and as soon as one is in progress.
 		copies, more := manifestIn(dir).Current[0].Copy, rand.IntN(20)
-		for end := time.Now().Add(ample); more >= 0; {
+		for end := time.Now().Add(3 * ample); more >= 0; {
 			moments = append(moments, addUser(t, source, "user"))
 			if _, err := os.Stat(filepath.Join(dir, "next-copy.tmp")); err == nil && round%2 == 0 {
 				break

@@ -85,7 +85,7 @@ func TestExportAppendsToDescriptor(t *testing.T) {
 	}
 	defer file.Close()
 	fmt.Fprintln(file, "before")
-	runCommand("export", []string{fmt.Sprint("/dev/fd/", file.Fd()), "--gateway", r.URL}, nil, nil, &log)
+	expectCommand(t, 0, "export", []string{fmt.Sprint("/dev/fd/", file.Fd()), "--gateway", r.URL}, nil, nil, &log)
 	if text, _ := os.ReadFile(file.Name()); string(text) != "before\n"+ada+"\n" {
 		t.Errorf("%s, the file has %q", &log, text)
 	}
@@ -107,11 +107,11 @@ func TestResumedExportKeepsItsForm(t *testing.T) {
 	for name, format := range map[string]string{"users.txt": "csv", "users.gz": "tsv", "users.csv": "ndjson",
 		"users.json": "json", "users.json.gz": "json"} {
 		file, log := filepath.Join(t.TempDir(), name), bytes.Buffer{}
-		runCommand("export", []string{file, "--gateway", onePage, "--format", format}, nil, nil, &log)
+		expectCommand(t, ExitIncomplete, "export", []string{file, "--gateway", onePage, "--format", format}, nil, nil, &log)
 		_, after, _ := strings.Cut(strings.TrimSuffix(log.String(), "'\n"), "--after '")
 
-		runCommand("export", []string{file, "--gateway", r.URL, "--after", after}, nil, nil, &log)
-		runCommand("import", []string{file, "--dry-run"}, nil, nil, &log)
+		expectCommand(t, 0, "export", []string{file, "--gateway", r.URL, "--after", after}, nil, nil, &log)
+		expectCommand(t, 0, "import", []string{file, "--dry-run"}, nil, nil, &log)
 		if !strings.Contains(log.String(), "format: "+format) || !strings.Contains(log.String(), "1100 valid, 0 rejected") {
 			t.Errorf("%s: %s", name, &log)
 		}

@@ -40,7 +40,7 @@ func TestFilterFlags(t *testing.T) {
 			listed := userOutput[[]api.User](t, r.URL, append([]string{"list"}, args...)...)
 			_, count, _ := runUser(r.URL, append([]string{"count"}, args...)...)
 			var exported, log strings.Builder
-			runCommand("export", append([]string{"--gateway", r.URL}, args...), nil, &exported, &log)
+			expectCommand(t, 0, "export", append([]string{"--gateway", r.URL}, args...), nil, &exported, &log)
 
 			if len(listed) != 1 || listed[0].ID != id || count != "1\n" ||
 				strings.Count(exported.String(), "\n") != 1 || !strings.Contains(exported.String(), id) {

@@ -155,8 +155,6 @@ func (r *rig) lossyProxy(paths ...string) (string, []atomic.Int64) {
 // an existing user with different fields is still a conflict.
 func TestImportDetectsConflictAfterLostResponse(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, ample, ample/2)
-	r.Must(201, "POST", "/api/user/", ada)
 	text := strings.Replace(ada, "7}", "8}", 1) + "\n" + strings.Replace(ada, "13AE742", "b", 1)
 	for _, k := range []struct {
 		policy, output string
@@ -166,12 +164,17 @@ func TestImportDetectsConflictAfterLostResponse(t *testing.T) {
 		// with skip, a user that the lost attempt created counts as skipped too
 		{"skip", "0 created, 0 changed, 2 skipped, 0 rejected", 0},
 	} {
-		proxy, _ := r.lossyProxy("/api/user/batch", "/admin/private", "/api/user")
-		code, output, rejected := r.runImport(text, "--gateway", proxy, "--on-conflict", k.policy)
-		if code != k.code || !strings.Contains(output, k.output) || code != 0 && !strings.HasPrefix(rejected, `{"line":1,"status":409`) {
-			t.Errorf("%s: %d %s%s", k.policy, code, output, rejected)
-		}
-		r.Must(204, "DELETE", "/api/user/b", "")
+		t.Run(k.policy, func(t *testing.T) {
+			t.Parallel()
+			r := newRig(t, ample, ample/2)
+			r.Must(201, "POST", "/api/user/", ada)
+			proxy, _ := r.lossyProxy("/api/user/batch", "/admin/private", "/api/user")
+			code, output, rejected := r.runImport(text, "--gateway", proxy, "--on-conflict", k.policy)
+			if code != k.code || !strings.Contains(output, k.output) || code != 0 && !strings.HasPrefix(rejected, `{"line":1,"status":409`) {
+				t.Errorf("%s: %d %s%s", k.policy, code, output, rejected)
+			}
+			r.Must(204, "DELETE", "/api/user/b", "")
+		})
 	}
 }
 
@@ -199,7 +202,7 @@ func TestResumedImportAcceptsFinishedLines(t *testing.T) {
 	r.Must(201, "POST", "/api/user/", done)
 	text := "{\"id\":\"a\"}\n" + ada + "\n" + done + "\n{\"id\":\"b\"}\n"
 	flags := []string{"-", "--gateway", r.URL, "--rejected", out}
-	runCommand("import", flags, strings.NewReader("{\"id\":\"a\"}\n"), nil, &log)
+	expectCommand(t, command.Failed, "import", flags, strings.NewReader("{\"id\":\"a\"}\n"), nil, &log)
 	code := runCommand("import", append(flags, "--first", "2"), strings.NewReader(text), nil, &log)
 	rejected, _ := os.ReadFile(out)
 	if lines := bytes.Count(rejected, []byte("\n")); code != command.Failed || lines != 2 ||

@@ -31,13 +31,13 @@ func TestAttributesAndTimesSurviveExportAndImport(t *testing.T) {
 
 	for _, name := range []string{"a.ndjson", "a.csv", "a.xlsx"} {
 		to, file, log := newRig(t, ample, ample), filepath.Join(t.TempDir(), name), bytes.Buffer{}
-		runCommand("export", []string{file, "--gateway", from.URL}, nil, nil, &log)
+		expectCommand(t, 0, "export", []string{file, "--gateway", from.URL}, nil, nil, &log)
 		if warned := strings.Contains(log.String(), "attributes of 1 of"); warned != (name != "a.ndjson") {
 			t.Errorf("%s: %s", name, &log)
 		}
 
 		log.Reset()
-		runCommand("export", []string{file, "--gateway", from.URL, "--attributes", "--meta"}, nil, nil, &log)
+		expectCommand(t, 0, "export", []string{file, "--gateway", from.URL, "--attributes", "--meta"}, nil, nil, &log)
 		code := runCommand("import", []string{file, "--gateway", to.URL, "--keep-created"}, nil, nil, &log)
 		if code != 0 || strings.Contains(log.String(), "warning") || strings.Contains(log.String(), "note") {
 			t.Fatalf("%s: exit code %d: %s", name, code, &log)
@@ -72,7 +72,7 @@ func TestATableReplacesOnlyTheAttributesThatItHas(t *testing.T) {
 	const stored, start = `{"role":"admin","home":{"city":"Oslo","zip":1}}`, "id,name,email,group"
 	r, editable := newRig(t, ample, ample), bytes.Buffer{}
 	r.store.Put(shard.Record{ID: "a", Name: "old", Email: "old", Group: 2, Attributes: stored, Created: 1000})
-	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &editable, io.Discard)
+	expectCommand(t, 0, "export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &editable, io.Discard)
 	base := editable.String()[strings.LastIndex(editable.String(), ","):]
 
 	for _, c := range []struct{ text, flags, want string }{

@@ -37,7 +37,7 @@ func TestOnlyEditsAreApplied(t *testing.T) {
 		r.store.Put(shard.Record{ID: id, Name: "n", Email: "e", Attributes: `{"` + id + `":1,"k":null}`})
 	}
 	r.store.Put(shard.Record{ID: "guarded", Name: "=1", Email: "'e"}, shard.Record{ID: "quoted", Name: "'=1"})
-	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
+	expectCommand(t, 0, "export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
 
 	r.Must(200, "PATCH", "/api/user/theirs", `{"attributes":{"theirs":null}}`)
 	r.Must(200, "PATCH", "/api/user/both", `{"email":"moved"}`)
@@ -71,7 +71,7 @@ func TestLostCharactersAreNoEdit(t *testing.T) {
 	r, file := newRig(t, ample, ample), bytes.Buffer{}
 	r.store.Put(shard.Record{ID: "a", Name: "Ян Ek"}, shard.Record{ID: "b", Name: "Zoë"}, shard.Record{ID: "c", Name: "Éa"},
 		shard.Record{ID: "d", Name: "Jürg"})
-	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
+	expectCommand(t, 0, "export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
 
 	text := strings.NewReplacer("Ян", "??", "Zoë", "Zoë?", "Éa", "Ea", "ü", "Ã¼").Replace(file.String())
 	r.expectImport(text, "", "2 changed", "user a has lost characters", "user d has lost characters")
@@ -187,7 +187,7 @@ func TestAnEditThatIsTakenBackIsNamed(t *testing.T) {
 	t.Parallel()
 	r, file := newRig(t, ample, ample), bytes.Buffer{}
 	r.store.Put(shard.Record{ID: "a", Name: "n", Email: "e"})
-	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
+	expectCommand(t, 0, "export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
 	edit := func(row string) string { return strings.Replace(file.String(), "a,n,e", row, 1) }
 
 	r.expectImport(edit("a,x,y"), "", "1 changed")
@@ -222,7 +222,7 @@ func TestAccidentsAreWrittenOnlyIfTrusted(t *testing.T) {
 	r, file := newRig(t, ample, ample), bytes.Buffer{}
 	r.store.Put(shard.Record{ID: "a", Email: "a@x"}, shard.Record{ID: "b", Email: "b@x"}, shard.Record{ID: "c", Name: "007"},
 		shard.Record{ID: "d", Name: "Di"})
-	runCommand("export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
+	expectCommand(t, 0, "export", []string{"--editable", "--format=csv", "--gateway", r.URL}, nil, &file, io.Discard)
 	text := strings.NewReplacer("a@x", "b@x", "b@x", "a@x", ",007,", ",7,", "Di", "Dina").Replace(file.String())
 	const added = "e,#REF!,e@x,1,,\n"
 

@@ -134,16 +134,16 @@ func TestCompressedExportResumesButWorkbookDoesNot(t *testing.T) {
 	onePage := r.behind(refuseLaterPages)
 
 	var log bytes.Buffer
-	runCommand("export", []string{filepath.Join(dir, "users.xlsx"), "--gateway", onePage}, nil, nil, &log)
+	expectCommand(t, ExitIncomplete, "export", []string{filepath.Join(dir, "users.xlsx"), "--gateway", onePage}, nil, nil, &log)
 	if left, _ := os.ReadDir(dir); len(left) > 0 || strings.Contains(log.String(), "--after") {
 		t.Errorf("%v %s", left, &log)
 	}
 
 	file := filepath.Join(dir, "users.tsv.gz")
-	runCommand("export", []string{file, "--gateway", onePage}, nil, nil, &log)
+	expectCommand(t, ExitIncomplete, "export", []string{file, "--gateway", onePage}, nil, nil, &log)
 	_, after, _ := strings.Cut(strings.TrimSuffix(log.String(), "'\n"), "--after '")
-	runCommand("export", []string{file, "--gateway", r.URL, "--after", after}, nil, nil, &log)
-	runCommand("import", []string{file, "--dry-run"}, nil, nil, &log)
+	expectCommand(t, 0, "export", []string{file, "--gateway", r.URL, "--after", after}, nil, nil, &log)
+	expectCommand(t, 0, "import", []string{file, "--dry-run"}, nil, nil, &log)
 	if text, _ := os.ReadFile(file); !bytes.HasPrefix(text, []byte("\x1f\x8b")) ||
 		!strings.Contains(log.String(), "1100 valid, 0 rejected") {
 		t.Error(&log)

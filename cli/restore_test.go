@@ -182,7 +182,7 @@ func interruptedRestore(t *testing.T, f *mockFeed, flags ...string) (*rig, []str
 }
 
 func TestResumedRestoreKeepsItsState(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slow.Test(t, "it restores 3,000 users four times")
 	t.Parallel()
 	// One node's clock is ahead of the gateway's, which ends the run, and another's is behind.
 	for name, later := range map[string]func(*mockFeed) string{

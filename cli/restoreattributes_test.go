@@ -130,7 +130,7 @@ func TestAttributesAndTimesSurviveRestoreAndUndo(t *testing.T) {
 }
 
 func TestLargestUsersWithAttributesAreRestored(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slow.Test(t, "it backs up and restores more of the largest users than a batch holds")
 	t.Parallel()
 	source, target, dir := newRig(t, ample, ample), newRig(t, ample, ample), t.TempDir()
 	largest := `{"a":"` + strings.Repeat("x", shard.MaxText-len(`{"a":""}`)) + `"}`

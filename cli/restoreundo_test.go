@@ -57,7 +57,8 @@ func (r *rig) expectNames(t *testing.T, want map[string]int) {
 
 func TestUndoWritesOnlyWhatDiffers(t *testing.T) {
 	t.Parallel()
-	f, target := accident(t, 3000)
+	n := sized(3000, 1100) // more than a page
+	f, target := accident(t, n)
 	var written bytes.Buffer
 	gateway := target.behind(func(q *http.Request) int {
 		if isWrite(q) {
@@ -68,15 +69,15 @@ func TestUndoWritesOnlyWhatDiffers(t *testing.T) {
 	})
 	undo := []string{"restore", f.dir, "--overwrite", "--gateway", gateway}
 
-	said := expectRun(t, 0, "1 user created, 1 changed and 0 deleted; 2998 were as in the backup", undo...)
+	said := expectRun(t, 0, fmt.Sprintf("1 user created, 1 changed and 0 deleted; %d were as in the backup", n-2), undo...)
 	if !strings.Contains(said, "only --prune deletes: 1 (newer)") {
 		t.Errorf("the newer user is not named: %s", said)
 	}
-	target.expectNames(t, map[string]int{"old": 3000, "newer": 1})
+	target.expectNames(t, map[string]int{"old": n, "newer": 1})
 
 	expectRun(t, 0, "0 users created, 0 changed and 1 deleted", append(undo, "--prune")...)
-	expectRun(t, 0, "0 users created, 0 changed and 0 deleted; 3000 were", append(undo, "--prune")...)
-	target.expectNames(t, map[string]int{"old": 3000})
+	expectRun(t, 0, fmt.Sprintf("0 users created, 0 changed and 0 deleted; %d were", n), append(undo, "--prune")...)
+	target.expectNames(t, map[string]int{"old": n})
 
 	conditional := regexp.MustCompile(`(?m)("if_match":"\\"\d.*"|"if_none_match":"\*")}$`)
 	if text := written.String(); strings.Count(text, "\n") != 3 || len(conditional.FindAllString(text, -1)) != 3 {
@@ -172,7 +173,7 @@ func TestUndoLeavesUsersThatChangeUnderIt(t *testing.T) {
 			interfere := sync.OnceFunc(func() {
 				for _, args := range [][]string{{"update", "u1"}, {"update", "newer"},
 					{"create", "u2", "--email=u2@example.org", "--group=7"}} {
-					runCommand("user", append(args, "--name=theirs", "--gateway", target.URL), nil, io.Discard, io.Discard)
+					expectCommand(t, 0, "user", append(args, "--name=theirs", "--gateway", target.URL), nil, io.Discard, io.Discard)
 				}
 			})
 			gateway := target.behind(func(q *http.Request) int {
@@ -198,7 +199,7 @@ func TestUndoLeavesUsersThatChangeUnderIt(t *testing.T) {
 }
 
 func TestInterruptedUndoIsRepeated(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slow.Test(t, "it writes 1,200 users twice, and waits for the stamp of a lost batch to expire")
 	t.Parallel()
 	f := newMockFeed(t)
 	f.backUp(f.users("copy", 0, 0, 1200, "old") + caughtUp(1))

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,10 +68,27 @@ func runCommand(name string, args []string, in io.Reader, out, log io.Writer) in
 	return Run(append([]string{name}, args...), in, out, log)
 }
 
+// expectCommand is runCommand for a step of which a test needs the effect or the output. It checks the exit code.
+func expectCommand(t *testing.T, code int, name string, args []string, in io.Reader, out, log io.Writer) {
+	t.Helper()
+	var said strings.Builder
+	if got := runCommand(name, args, in, out, io.MultiWriter(log, &said)); got != code {
+		t.Errorf("%s %q: exit code %d, want %d:\n%s", name, args, got, code, &said)
+	}
+}
+
+// sized returns the size of a test's data, which is smaller under -short.
+func sized(full, short int) int {
+	if testing.Short() {
+		return short
+	}
+	return full
+}
+
 const ada = `{"id":"13AE742","name":"Ada","email":"ada@example.org","group":7}`
 
 // ample is a timeout that these tests never reach.
-const ample = 20 * time.Second
+const ample = time.Minute
 
 // byLibrary makes net/http serve all requests instead of gateway/front, so that the same tests cover both paths.
 var byLibrary = flag.Bool("bylibrary", false, "serve all requests with net/http instead of gateway/front")

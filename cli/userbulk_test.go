@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -68,7 +69,8 @@ func TestBulkWritesOnlyWhatWasConfirmed(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{"delete", "update --group=5"} {
 		t.Run(command, func(t *testing.T) {
-			r := newBulkRig(t, 2200)
+			matches := sized(1100, 200)
+			r := newBulkRig(t, 2*matches)
 			meanwhile := slowYes(func() {
 				r.Must(200, "PUT", "/api/user/1", `{"group":7}`)        // a match ceases to match
 				r.Must(200, "PUT", "/api/user/5", `{"name":"changed"}`) // another changes, but still matches
@@ -77,17 +79,18 @@ func TestBulkWritesOnlyWhatWasConfirmed(t *testing.T) {
 			})
 			s, log := runBulkCommand(t, exitConflict, r.URL, meanwhile, command+" --filter=group=1")
 
-			expectCount(t, "written", s.Written, 1098)
+			expectCount(t, "written", s.Written, int64(matches-2))
 			expectCount(t, "skipped", s.Skipped, 2)
 			expectCount(t, "users in the sample", int64(len(s.Sample)), sampleUsers)
 			if !s.Complete {
 				t.Error("got an incomplete summary, want a complete one")
 			}
-			for _, want := range []string{"1100 of 2200 users", "and 1090 more", "skipped 1:", "skipped 3:"} {
+			for _, want := range []string{fmt.Sprintf("%d of %d users", matches, 2*matches),
+				fmt.Sprintf("and %d more", matches-sampleUsers), "skipped 1:", "skipped 3:"} {
 				expectMention(t, log, want)
 			}
 
-			for filter, want := range map[string]string{"group=1": "1\n", "group=0": "1099\n"} {
+			for filter, want := range map[string]string{"group=1": "1\n", "group=0": fmt.Sprintln(matches - 1)} {
 				if _, got, _ := runUser(r.URL, "count", "--filter", filter); got != want {
 					t.Errorf("users with %s: got %q, want %q", filter, got, want)
 				}

@@ -311,7 +311,7 @@ func TestFormerIDsStayTheSame(t *testing.T) {
 }
 
 func TestEndlessInputIsRefused(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it decompresses three inputs up to the limit on a gap between users")
 	for _, c := range []struct{ start, filler string }{{titles, "a"}, {`[{"name":"`, "a"}, {"", strings.Repeat(" ", 999) + "\n"}} {
 		member := []byte(gzipped(strings.Repeat(c.filler, 1<<20/len(c.filler))))
 		parts := []io.Reader{strings.NewReader(gzipped(c.start))}

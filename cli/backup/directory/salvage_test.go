@@ -48,7 +48,7 @@ func openTemp(t *testing.T) *os.Root {
 }
 
 func TestSalvageAfterDamageAtEveryByte(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it salvages a file twice for each of its bytes")
 	dir := openTemp(t)
 	grown := writeFrames(t, dir, "Ada", 3)
 	f := grown[2]
