@@ -56,6 +56,7 @@ func TestDirectURL(t *testing.T) {
 
 // Applications link whatever the package imports, on any system.
 func TestDependencies(t *testing.T) {
+	t.Parallel()
 	allowed := []string{"tandem", "github.com/cespare/xxhash/v2",
 		"github.com/google/uuid", "github.com/vmihailenco/msgpack/v5", "github.com/vmihailenco/tagparser/v2",
 		"golang.org/x/sys", "golang.org/x/text", "golang.org/x/time", "github.com/alecthomas/participle/v2",

@@ -40,6 +40,7 @@ func connectUnready(t *testing.T, unique bool) (c *Client, finish func()) {
 }
 
 func TestDirectLookupWaitsForItsIndexOrConstraint(t *testing.T) {
+	t.Parallel()
 	for cause, unique := range map[string]bool{"once it is verified": true, "still being built": false} {
 		t.Run(cause, func(t *testing.T) {
 			t.Parallel()

@@ -120,6 +120,7 @@ func TestClosingEndsAWaitForRoom(t *testing.T) {
 }
 
 func TestTheDeadlineBeginsAfterTheWaitForRoom(t *testing.T) {
+	t.Parallel()
 	store, nodes, members := fake.StartCluster(t)
 	c := connectToFakes(t, store, func() any { return members })
 	for _, node := range nodes {

@@ -47,6 +47,7 @@ func connectToFakes(t *testing.T, store *fake.Store, members func() any) *Client
 }
 
 func TestConnectWaitsLongerForASlowNode(t *testing.T) {
+	t.Parallel()
 	store, _, members := fake.StartCluster(t)
 	service := serveMembers(t, store, func() any {
 		time.Sleep(minAskTimeout + askPause)
@@ -61,6 +62,7 @@ func TestConnectWaitsLongerForASlowNode(t *testing.T) {
 }
 
 func TestTheURLIsAskedAgainOnceAllNodesHaveMoved(t *testing.T) {
+	t.Parallel()
 	store, nodes, before := fake.StartCluster(t)
 	_, _, after := fake.StartCluster(t)
 	var members atomic.Value

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"tandem/gateway/gatewaytest/fake"
 )
 
 // arrival is a request that a scripted gateway has received.
@@ -20,30 +22,42 @@ type arrival struct {
 	at              time.Time
 }
 
-// scripted returns a client of n gateways, which between them give one of the responses to each request, in order.
-func scripted(t *testing.T, n int, options Options, responses ...http.HandlerFunc) (*Client, <-chan arrival) {
+// inTurn returns a gateway that gives one of the responses to each request, in order.
+func inTurn(t *testing.T, responses ...http.HandlerFunc) (http.HandlerFunc, <-chan arrival) {
 	script, arrivals := make(chan http.HandlerFunc, len(responses)), make(chan arrival, len(responses))
 	for _, respond := range responses {
 		script <- respond
 	}
 
+	return func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasPrefix(r.URL.Path, "/api/") { // a probe
+			w.Header().Set("Connection", "close") // if hangUp got a reused connection, net/http would retry by itself
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		select {
+		case respond := <-script:
+			var body []byte
+			if r.Body != nil { // inProcess passes the client's own request
+				body, _ = io.ReadAll(r.Body)
+			}
+			arrivals <- arrival{r.Host, r.Header.Get("Idempotency-Key"), string(body), r.Header, time.Now()}
+			respond(w, r)
+		default:
+			t.Error("one request too many")
+		}
+	}, arrivals
+}
+
+// scripted returns a client of n gateways, which share the responses as in inTurn. Its attempts do not time out, since
+// a repeated one would take the next response.
+func scripted(t *testing.T, n int, options Options, responses ...http.HandlerFunc) (*Client, <-chan arrival) {
+	gateway, arrivals := inTurn(t, responses...)
+	options.AttemptTimeout = fake.MaxWait
+
 	var urls []string
 	for range n {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if !strings.HasPrefix(r.URL.Path, "/api/") { // a probe
-				w.Header().Set("Connection", "close") // if hangUp got a reused connection, net/http would retry by itself
-				w.WriteHeader(http.StatusServiceUnavailable)
-				return
-			}
-			select {
-			case respond := <-script:
-				body, _ := io.ReadAll(r.Body)
-				arrivals <- arrival{r.Host, r.Header.Get("Idempotency-Key"), string(body), r.Header, time.Now()}
-				respond(w, r)
-			default:
-				t.Error("one request too many")
-			}
-		}))
+		server := httptest.NewServer(gateway)
 		t.Cleanup(server.Close)
 		urls = append(urls, server.URL)
 	}
@@ -72,6 +86,7 @@ const (
 )
 
 func TestRetriesKeepTheKeyAndHonourRetryAfter(t *testing.T) {
+	t.Parallel()
 	created := respond(201, "", `{"id":"a"}`)
 	c, arrivals := scripted(t, 2, Options{}, respond(429, "1", notExecuted), hangUp, created)
 	if _, err := c.Create(t.Context(), User{}); err != nil {
@@ -89,10 +104,12 @@ func TestRetriesKeepTheKeyAndHonourRetryAfter(t *testing.T) {
 
 func TestASilentGatewayIsLeft(t *testing.T) {
 	deleted := respond(204, "", "")
-	c, arrivals := scripted(t, 2, Options{}, hang, deleted, deleted)
-	if err := errors.Join(c.Delete(t.Context(), "a"), c.Delete(t.Context(), "b")); err != nil {
-		t.Fatal(err)
-	}
+	gateway, arrivals := inTurn(t, hang, deleted, deleted)
+	withGateways(t, inProcess(gateway), func(t *testing.T, c *Client) {
+		if err := errors.Join(c.Delete(t.Context(), "a"), c.Delete(t.Context(), "b")); err != nil {
+			t.Fatal(err)
+		}
+	})
 
 	if silent, second, third := <-arrivals, <-arrivals, <-arrivals; second.host == silent.host || third.host != second.host {
 		t.Errorf("got requests at %s, %s and %s", silent.host, second.host, third.host)
@@ -100,6 +117,7 @@ func TestASilentGatewayIsLeft(t *testing.T) {
 }
 
 func TestAFailedWriteSaysWhetherItMayHaveBeenApplied(t *testing.T) {
+	t.Parallel()
 	missing := respond(404, "", `{"detail":"user a not found","code":"user_not_found"}`)
 	for name, c := range map[string]struct {
 		responses []http.HandlerFunc
@@ -115,7 +133,9 @@ func TestAFailedWriteSaysWhetherItMayHaveBeenApplied(t *testing.T) {
 	} {
 		// After a first request, net/http itself repeats one whose connection breaks.
 		client, _ := scripted(t, 1, Options{}, append([]http.HandlerFunc{missing}, c.responses...)...)
-		_, _ = client.Get(t.Context(), "a")
+		if _, err := client.Get(t.Context(), "a"); !errors.Is(err, ErrNotFound) {
+			t.Fatalf("%s: the first request got %v", name, err)
+		}
 
 		if err := client.Delete(t.Context(), "a"); !errors.Is(err, c.class) || errors.Is(err, ErrUncertain) != c.uncertain {
 			t.Errorf("%s: got %v, want %v and uncertain = %t", name, err, c.class, c.uncertain)
@@ -124,6 +144,7 @@ func TestAFailedWriteSaysWhetherItMayHaveBeenApplied(t *testing.T) {
 }
 
 func TestABatchRepeatsOnlyWhatWasNotApplied(t *testing.T) {
+	t.Parallel()
 	lines := fmt.Sprintf(`{"status":204} {"status":503,"problem":%s} {"status":503,"problem":%s}`, notExecuted, mayBeDone)
 	c, arrivals := scripted(t, 2, Options{}, respond(503, "", notExecuted), respond(200, "", lines),
 		respond(200, "", `{"status":204}`))
