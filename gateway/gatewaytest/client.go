@@ -89,6 +89,14 @@ func (c Client) Must(status int, method, path, body string, headers ...string) R
 	c.T.Helper()
 
 	got := c.Do(method, path, body, headers...)
+	c.Check(got, status, method, path, body)
+	return got
+}
+
+// Check makes the checks of Must, for a response that Do has returned.
+func (c Client) Check(got Result, status int, method, path, body string) {
+	c.T.Helper()
+
 	if got.Status != status {
 		c.T.Fatalf("%s %s %.200s: got status %d, want %d: %.300s", method, path, body, got.Status, status, got.Body)
 	}
@@ -99,7 +107,6 @@ func (c Client) Must(status int, method, path, body string, headers ...string) R
 	if status >= 400 && method != http.MethodHead {
 		CheckProblem(c.T, got)
 	}
-	return got
 }
 
 // CheckProblem checks that a response is a valid problem (RFC 9457), and returns the invalid fields that it lists.

@@ -112,6 +112,7 @@ func TestARequestBeyondTheLimitWaitsForItsTurn(t *testing.T) {
 }
 
 func TestExpiredRequestIsNotStarted(t *testing.T) {
+	t.Parallel()
 	r := newRigWithOneSlot(t, 40*time.Millisecond)
 	r.occupy(admit.Read)
 
@@ -201,6 +202,7 @@ func TestDisconnectedClientLeavesTheQueue(t *testing.T) {
 // The rejection of a retry that immediately follows another rejection is delayed until the gateway has spare capacity,
 // even during a graceful shutdown.
 func TestAnImmediateRetryIsHeld(t *testing.T) {
+	t.Parallel()
 	for _, stops := range []bool{false, true} {
 		const deadline = time.Second
 		r := newRig(t, deadline, ample)
@@ -232,6 +234,7 @@ func TestAnImmediateRetryIsHeld(t *testing.T) {
 
 // A request that has used up its deadline before the gateway accepted its connection is not started.
 func TestTimeInTheSocketCounts(t *testing.T) {
+	t.Parallel()
 	const deadline = 50 * time.Millisecond
 	r := newRig(t, deadline, ample)
 	server := httptest.NewUnstartedServer(Routes(r.service))
@@ -259,6 +262,7 @@ func TestTimeInTheSocketCounts(t *testing.T) {
 
 // Once the retry budget is exhausted, a slow write is not retried, but a write whose connection breaks still is.
 func TestTheRetryBudgetSparesFailover(t *testing.T) {
+	t.Parallel()
 	r := newRigWithNodeTimeout(t, ample, time.Millisecond, ample)
 	for admission.AllowRetry(r.service.Gate) {
 	}

@@ -184,6 +184,7 @@ func TestReadsFallBackToTheShard(t *testing.T) {
 }
 
 func TestLateOrDisconnectedAggregatorServesIfTheShardFails(t *testing.T) {
+	t.Parallel()
 	r := newAggregatorRig(t, 300*time.Millisecond)
 	for _, node := range r.nodes {
 		node.SetHook(func(*wire.Message) (fake.Action, *wire.Message) { return fake.Silent, nil })

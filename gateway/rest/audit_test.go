@@ -66,6 +66,7 @@ func readAudit(t *testing.T, a *AuditLog, log string) (lines []auditEntry) {
 
 // TestTheAuditLog checks that every write and every rejected request is logged with its caller, and without user data.
 func TestTheAuditLog(t *testing.T) {
+	t.Parallel()
 	w, handler, reopen, log := auditOf(t)
 	ask := func(method, path, token, body string) {
 		request := httptest.NewRequest(method, path, strings.NewReader(body))

@@ -44,6 +44,20 @@ func (r *rig) batch(lines ...string) []lineResult {
 	return all
 }
 
+// mustBatch sends lines as a batch, and fails the test unless each gets the status.
+func (r *rig) mustBatch(status int, lines ...string) {
+	r.T.Helper()
+	results := r.batch(lines...)
+	if len(results) != len(lines) {
+		r.T.Fatalf("got %d results for %d lines", len(results), len(lines))
+	}
+	for i, got := range results {
+		if got.Status != status {
+			r.T.Fatalf("%.200s: got %+v, want status %d", lines[i], got, status)
+		}
+	}
+}
+
 // tryBatch is like batch, but returns an error if the batch as a whole gets 503.
 func (r *rig) tryBatch(lines ...string) ([]lineResult, error) {
 	r.T.Helper()
@@ -233,6 +247,7 @@ func stalledBatch() []string {
 }
 
 func TestStalledUserDoesNotBlockOtherLines(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, 20*time.Millisecond)
 	r.Must(201, "POST", "/api/user/", ada)
 	var otherArrived atomic.Bool

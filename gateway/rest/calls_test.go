@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -48,6 +49,7 @@ func once(v fake.Action, applied func(m *wire.Message)) fake.Hook {
 
 // TestRetryKeepsTheRequestID covers first attempts that were applied and ones that were not.
 func TestRetryKeepsTheRequestID(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		what fake.Action
 		done bool // the first attempt is applied, but its response is lost
@@ -95,23 +97,27 @@ func TestDeadlinesAreInTheClustersClock(t *testing.T) {
 
 func TestPersistentRejectionIsReported(t *testing.T) {
 	t.Parallel()
+	var cases sync.WaitGroup
+	defer cases.Wait()
 	for code, text := range map[wire.Code]string{wire.Unavailable: "the backup db-0 cannot be reached",
 		wire.Disk: "no space left on device", wire.Busy: "too many"} {
-		withEnoughTime(t, func(deadline time.Duration) error {
-			r := newRig(t, deadline, deadline*2/5)
-			r.nodes[2].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
-				return fake.Reject, &wire.Message{Kind: wire.Error, Code: code, Text: text}
-			})
+		runBeside(t, &cases, text, func(t *testing.T) {
+			withEnoughTime(t, func(deadline time.Duration) error {
+				r := newRig(t, deadline, deadline*2/5)
+				r.nodes[2].SetHook(func(*wire.Message) (fake.Action, *wire.Message) {
+					return fake.Reject, &wire.Message{Kind: wire.Error, Code: code, Text: text}
+				})
 
-			got := r.Must(503, "PUT", "/api/user/", `{"id":"`+r.idLedBy(2, "w")+`"}`)
-			tries := len(writesSeen(r))
-			if tries > int(200*deadline.Seconds()) {
-				t.Errorf("code %d: %d tries within %v", code, tries, deadline)
-			}
-			if tries < 2 {
-				return fmt.Errorf("code %d: only %d tries", code, tries)
-			}
-			return mentions(got, text, "db-2")
+				got := r.Must(503, "PUT", "/api/user/", `{"id":"`+r.idLedBy(2, "w")+`"}`)
+				tries := len(writesSeen(r))
+				if tries > int(200*deadline.Seconds()) {
+					t.Errorf("code %d: %d tries within %v", code, tries, deadline)
+				}
+				if tries < 2 {
+					return fmt.Errorf("code %d: only %d tries", code, tries)
+				}
+				return mentions(got, text, "db-2")
+			})
 		})
 	}
 }
@@ -134,11 +140,12 @@ func TestUncertainWriteIsReported(t *testing.T) {
 		id := r.idLedBy(0, "w")
 		r.nodes[0].SetHook(staySilent)
 
-		if got := r.Must(503, "GET", "/api/user/"+id, ""); strings.Contains(got.Body, "may have been applied") {
-			t.Errorf("a read: %s", got.Body)
+		got := r.mustTogether(503, "GET /api/user/"+id, "DELETE /api/user/"+id)
+		read, write := got[0], got[1]
+		if strings.Contains(read.Body, "may have been applied") {
+			t.Errorf("a read: %s", read.Body)
 		}
-		got := r.Must(503, "DELETE", "/api/user/"+id, "")
-		return mentions(got, `"code":"uncertain"`, "may have been applied", "db-0", router.ErrDeadline.Error())
+		return mentions(write, `"code":"uncertain"`, "may have been applied", "db-0", router.ErrDeadline.Error())
 	})
 }
 
@@ -168,6 +175,7 @@ func TestAWriteThatWasNeverSentIsNotUncertain(t *testing.T) {
 
 // TestLateResponseCounts uses a node that responds after the attempt's timeout, but within the deadline.
 func TestLateResponseCounts(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, 20*time.Millisecond)
 	r.store.Fill(50)
 	slow := func(*wire.Message) (fake.Action, *wire.Message) {
@@ -190,9 +198,9 @@ func TestADeadNodeBlocksNobody(t *testing.T) {
 	dead, well := r.idLedBy(0, "d"), r.idLedBy(1, "w")
 
 	r.nodes[0].SetHook(staySilent)
-	ended := make(chan int, stuck)
+	ended, direct := make(chan int, stuck), r.direct()
 	for range stuck {
-		go func() { ended <- r.Do("GET", "/api/user/"+dead, "").Status }()
+		go func() { ended <- direct.Do("GET", "/api/user/"+dead, "").Status }()
 	}
 	r.awaitGate("the reads are stuck", func(g admit.Gate) bool { return g.InFlight+g.Queued[admit.Read] == stuck })
 	r.Must(201, "POST", "/api/user/", put(well))
@@ -246,6 +254,7 @@ func TestHealth(t *testing.T) {
 
 // TestRejectedHandshakeIsReported checks that the node and its reason are reported.
 func TestRejectedHandshakeIsReported(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	members := slices.Clone(r.service.Router.Members)
 	members[1].Address, members[2].Address = members[2].Address, members[1].Address // a wrong --nodes
@@ -297,6 +306,7 @@ func TestUncertaintyNote(t *testing.T) {
 
 // TestUnresponsiveNodeIsRedialled checks that its connections are closed, and reopened once it recovers.
 func TestUnresponsiveNodeIsRedialled(t *testing.T) {
+	t.Parallel()
 	r := newRigWithNodeTimeout(t, ample, 50*time.Millisecond, 80*time.Millisecond)
 	r.nodes[1].SetDeaf(true)
 	r.await(1, false)

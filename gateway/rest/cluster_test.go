@@ -37,6 +37,7 @@ func (r *rig) awaitMismatch(node int, want shard.Misfit) api.NodeHealth {
 // TestANodeOfAnotherClusterGetsNoRequest uses a node of another cluster that has identical settings and newer views.
 // The health checks and metrics must report the node, and it must be used again once it rejoins the cluster.
 func TestANodeOfAnotherClusterGetsNoRequest(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, 240*time.Millisecond, 50*time.Millisecond)
 	foreign := fake.WireViews(router.CurrentViews(r.service.Router.Views).Views)
 	for s := range foreign {
@@ -79,6 +80,7 @@ func TestANodeOfAnotherClusterGetsNoRequest(t *testing.T) {
 
 // Nodes that start without their data found a new cluster, which would say that no user exists.
 func TestARunningGatewayKeepsItsCluster(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, 240*time.Millisecond, 50*time.Millisecond)
 	for node, n := range r.nodes {
 		n.SetIncarnation([16]byte{2})
@@ -104,6 +106,7 @@ func TestARunningGatewayKeepsItsCluster(t *testing.T) {
 // TestNoClusterIsGuessed has two nodes of different clusters respond while the third is down. Only --incarnation can
 // decide.
 func TestNoClusterIsGuessed(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, 100*time.Millisecond, 50*time.Millisecond)
 	r.nodes[0].Stop()
 	r.nodes[1].SetIncarnation([16]byte{2})
@@ -127,6 +130,7 @@ func TestNoClusterIsGuessed(t *testing.T) {
 // TestBootstrappingClusterGetsNoRequest checks that the gateway stays connected to nodes without a cluster, and uses
 // them as soon as they have one.
 func TestBootstrappingClusterGetsNoRequest(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, 50*time.Millisecond)
 	for _, n := range r.nodes {
 		n.SetIncarnation([16]byte{})

@@ -3,6 +3,7 @@ package rest
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -40,14 +41,15 @@ func TestCountsAvoidStaleReplicas(t *testing.T) {
 // the old views.
 func TestCountsAfterUnannouncedFailover(t *testing.T) {
 	t.Parallel()
+	var cases sync.WaitGroup
+	defer cases.Wait()
 	for how, c := range map[string]struct{ deadline, silence time.Duration }{
 		"deaf":   {generous, ample / 8}, // the gateway closes its connections
 		"silent": {ample, ample},        // it responds to pings, so it costs a third of the deadline
 		"gone":   {generous, ample},
 	} {
 		for dead := range 3 {
-			t.Run(fmt.Sprintf("db-%d %s", dead, how), func(t *testing.T) {
-				t.Parallel()
+			runBeside(t, &cases, fmt.Sprintf("db-%d %s", dead, how), func(t *testing.T) {
 				r := newRigWithNodeTimeout(t, c.deadline, 50*time.Millisecond, c.silence)
 				r.store.Fill(100)
 				r.store.SetViews(fake.Without(dead))
@@ -71,6 +73,7 @@ func TestCountsAfterUnannouncedFailover(t *testing.T) {
 // TestACountWaitsForTheFailover has the neighbours reject counts until they have taken over. The gateway must retry
 // with the new views.
 func TestACountWaitsForTheFailover(t *testing.T) {
+	t.Parallel()
 	r := newRigWithNodeTimeout(t, ample, 20*time.Millisecond, 80*time.Millisecond)
 	r.store.Fill(100)
 	r.nodes[1].SetDeaf(true)

@@ -192,7 +192,7 @@ func (r *rig) expectAdaKing(t *testing.T) {
 }
 
 func TestTheCurlRecipeRuns(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it runs bash, which starts curl for each request")
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/recipes.md")
 	if err != nil {
@@ -212,7 +212,7 @@ func TestTheCurlRecipeRuns(t *testing.T) {
 }
 
 func TestTheExampleClients(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it starts Python and Node.js for each of its scenarios")
 	t.Parallel()
 	for _, scenario := range []struct {
 		name   string

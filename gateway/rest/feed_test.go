@@ -86,6 +86,7 @@ func summarize(lines []api.FeedLine) (ops []string) {
 }
 
 func TestFeedDeliversWritesAfterItsToken(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	empty := lastToken(r.readFeed(""))
 	r.Must(201, "POST", "/api/user", `{"id":"a","name":"<b>\"\n\u2028","email":"e","group":-7}`)
@@ -117,6 +118,7 @@ func TestFeedDeliversWritesAfterItsToken(t *testing.T) {
 }
 
 func TestFeedCopiesEachUserOnceAcrossAResume(t *testing.T) {
+	t.Parallel()
 	const users = 2000
 	r := newRig(t, ample, ample/2)
 	r.store.Fill(users)
@@ -146,6 +148,7 @@ func TestFeedCopiesEachUserOnceAcrossAResume(t *testing.T) {
 }
 
 func TestFeedReportsGaps(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	r.Must(201, "POST", "/api/user", ada)
 	token := lastToken(r.readFeed(""))
@@ -172,6 +175,7 @@ func TestFeedReportsGaps(t *testing.T) {
 }
 
 func TestFeedRejectsInvalidParameters(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	token := lastToken(r.readFeed("partition=1/3"))
 
@@ -189,6 +193,7 @@ func TestFeedRejectsInvalidParameters(t *testing.T) {
 }
 
 func TestFeedSkipsUnavailableShards(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	next := r.followFeed("since=now")
 	create := func(id string) {
@@ -222,6 +227,7 @@ func TestFeedSkipsUnavailableShards(t *testing.T) {
 
 // The fast path cannot stream, so it must hand a feed request to net/http, even if it has the request's headers cached.
 func TestFeedAfterAPlainRequest(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	for _, path := range []string{api.FeedPath, api.FeedPath + "/", "/api/user/%63hanges"} {
 		conn, err := net.Dial("tcp", strings.TrimPrefix(r.URL, "http://"))
@@ -247,6 +253,7 @@ func TestFeedAfterAPlainRequest(t *testing.T) {
 
 // Socket buffers can block a write to a slow client for longer than the nodes keep their writes.
 func TestFeedReadsWritesWhileItsClientIsBlocked(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	r.store.Fill(3000)
 	r.store.Mutex.Lock()
@@ -283,6 +290,7 @@ func TestFeedReadsWritesWhileItsClientIsBlocked(t *testing.T) {
 }
 
 func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	r.store.Fill(1500)
 	r.store.Mutex.Lock()
@@ -313,7 +321,7 @@ func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
 }
 
 func TestTheMirrorExampleRuns(t *testing.T) {
-	slow.Repetition(t, "it repeats one check many times, or runs other programs")
+	slow.Repetition(t, "it runs Python three times")
 	if err := exec.Command("python3", "-c", "import sqlite3").Run(); err != nil {
 		t.Skip("needs Python with SQLite: ", err)
 	}

@@ -57,7 +57,7 @@ func TestAWriteThatHasWaitedIsNotBegunIfItsClientHasLeft(t *testing.T) {
 		}},
 		"for its turn": {"/api/user/batch", "Priority: u=7\r\n", deleteLine, false, func(r *rig) {
 			began := admission.AwaitTurn(r.service.Gate, 100*admit.TurnLines)
-			r.Do("GET", "/api/user/a", "") // bulk work yields only while there is other work
+			r.Must(404, "GET", "/api/user/a", "") // bulk work yields only while there is other work
 			time.AfterFunc(longWait, func() { admission.EndTurn(r.service.Gate, 100*admit.TurnLines, began) })
 		}},
 	} {
@@ -106,7 +106,7 @@ func TestAWriteThatHasWaitedIsNotBegunIfItsClientHasLeft(t *testing.T) {
 func mustHaveSentNoWrite(r *rig) {
 	r.T.Helper()
 	for node := range r.nodes {
-		r.Do("GET", "/api/user/"+r.idLedBy(node, "u"), "")
+		r.Must(404, "GET", "/api/user/"+r.idLedBy(node, "u"), "")
 	}
 	if writes := writesSeen(r); len(writes) > 0 {
 		r.T.Errorf("sent the write %+v", writes[0].Record)

@@ -195,8 +195,9 @@ func testManyAddresses(t *testing.T) {
 	w.clients = startClientLimits(w.Config)
 	defer close(w.clients)
 	handler := LimitRequests(w, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(204) }))
+	request := httptest.NewRequest("GET", "/api/user", nil)
 	ask := func(from string) int {
-		request, answer := httptest.NewRequest("GET", "/api/user", nil), httptest.NewRecorder()
+		answer := httptest.NewRecorder()
 		request.RemoteAddr = from
 		handler.ServeHTTP(answer, request)
 		return answer.Code

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -70,7 +71,7 @@ func (r *rig) everyone() []string {
 // TestEveryWalkVisitsEachUserOnce varies the page size and where nodes split their responses. A walk by cursor may end
 // with one empty page.
 func TestEveryWalkVisitsEachUserOnce(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slow.Test(t, "it reads about 2,600 pages")
 	t.Parallel()
 	r := newRig(t, ample, ample/4)
 	r.store.Fill(1200)
@@ -161,7 +162,8 @@ func TestWalkContinuesAfterDeletedUser(t *testing.T) {
 func (r *rig) countAndListAll() (touched int) {
 	r.T.Helper()
 	const path = "/api/user?limit=1000"
-	count, list := r.Must(200, "GET", "/api/user/count", ""), r.Must(200, "GET", path, "")
+	got := r.mustTogether(200, "GET /api/user/count", "GET "+path)
+	count, list := got[0], got[1]
 
 	want := r.everyone()
 	if count.Body != fmt.Sprintf("{\"count\":%d}\n", len(want)) {
@@ -178,10 +180,11 @@ func (r *rig) countAndListAll() (touched int) {
 // third of the deadline, and the others then get a third of the rest.
 func TestOneNodeDown(t *testing.T) {
 	t.Parallel()
+	var cases sync.WaitGroup
+	defer cases.Wait()
 	for i := range 3 {
 		for how, deadline := range map[string]time.Duration{"gone": generous, "refuses": generous, "silent": ample} {
-			t.Run(fmt.Sprintf("db-%d %s", i, how), func(t *testing.T) {
-				t.Parallel()
+			runBeside(t, &cases, fmt.Sprintf("db-%d %s", i, how), func(t *testing.T) {
 				r := newRig(t, deadline, 50*time.Millisecond)
 				r.store.Fill(200)
 				switch how {
@@ -214,9 +217,10 @@ func TestTwoNodesDown(t *testing.T) {
 			r.nodes[i].Stop()
 			r.await(i, false)
 		}
-		for _, path := range []string{"/api/user/count", "/api/user"} {
-			if got := r.Must(503, "GET", path, ""); !strings.Contains(got.Body, "db-0") && !strings.Contains(got.Body, "db-1") {
-				return fmt.Errorf("%s names no missing node: %s", path, got.Body)
+		requests := []string{"GET /api/user/count", "GET /api/user"}
+		for i, got := range r.mustTogether(503, requests...) {
+			if !strings.Contains(got.Body, "db-0") && !strings.Contains(got.Body, "db-1") {
+				return fmt.Errorf("%s names no missing node: %s", requests[i], got.Body)
 			}
 		}
 		return nil
@@ -224,6 +228,7 @@ func TestTwoNodesDown(t *testing.T) {
 }
 
 func TestTransientFailureOfAllNodes(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, 50*time.Millisecond)
 	r.store.Fill(20)
 	for _, n := range r.nodes {

@@ -15,6 +15,7 @@ import (
 func TestPreconditions(t *testing.T) {
 	t.Parallel()
 	const m, n = "If-Match", "If-None-Match"
+	r, number := newRig(t, ample, ample/2), 0
 	for _, k := range []struct {
 		headers                                    []string
 		get, put, post, drop                       int // for the existing user
@@ -46,8 +47,7 @@ func TestPreconditions(t *testing.T) {
 		{[]string{"If-Unmodified-Since", `Sat, 29 Oct 1994 19:43:31 GMT`}, 200, 200, 409, 204, 404, 404, 201, 404, 200},
 		{[]string{"Range", `bytes=0-1`, "If-Range", `TAG`}, 200, 200, 409, 204, 404, 404, 201, 404, 200},
 	} {
-		r := newRig(t, ample, ample/2)
-		tag, number := "", 0
+		tag := ""
 		headers := func() []string {
 			h := []string{}
 			for _, text := range k.headers {

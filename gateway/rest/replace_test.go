@@ -67,7 +67,7 @@ func TestReplaceSetsKeepsOrForgetsTheCreationTime(t *testing.T) {
 	r.Must(404, "GET", "/api/user/b", "")
 
 	// A line's time does not carry over to the next line.
-	r.batch(replaceLine("c", `,"created":null`), replaceLine("d", ""))
+	r.mustBatch(201, replaceLine("c", `,"created":null`), replaceLine("d", ""))
 	if c, d := r.metaOf("c"), r.metaOf("d"); c.Created != "" || d.Created == "" {
 		t.Errorf("got %+v and %+v, want a creation time only in the second", c, d)
 	}

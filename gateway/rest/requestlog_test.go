@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -93,20 +94,24 @@ func TestASlowRequestIsLoggedOnce(t *testing.T) {
 // TestAFailedRequestIsLoggedOnce checks that a failure is logged once, whatever the threshold for slow requests.
 func TestAFailedRequestIsLoggedOnce(t *testing.T) {
 	t.Parallel()
+	var cases sync.WaitGroup
+	defer cases.Wait()
 	for _, slow := range []time.Duration{0, time.Hour} {
-		withEnoughTime(t, func(deadline time.Duration) error {
-			r := newRig(t, deadline, 50*time.Millisecond)
-			r.hookAll(staySilent)
+		runBeside(t, &cases, slow.String(), func(t *testing.T) {
+			withEnoughTime(t, func(deadline time.Duration) error {
+				r := newRig(t, deadline, 50*time.Millisecond)
+				r.hookAll(staySilent)
 
-			lines := logOf(t, r, slow, httptest.NewRequest("GET", "/api/user/x", nil))
-			if len(lines) != 1 || lines[0]["msg"] != "request failed" || lines[0]["reason"] == nil {
-				t.Fatalf("found %v", lines)
-			}
-			spent, _ := lines[0]["spent"].(map[string]any)
-			if spent == nil || spent["silence"] != lines[0]["took"] {
-				return fmt.Errorf("not all time was spent in waiting for the nodes: %v", lines)
-			}
-			return nil
+				lines := logOf(t, r, slow, httptest.NewRequest("GET", "/api/user/x", nil))
+				if len(lines) != 1 || lines[0]["msg"] != "request failed" || lines[0]["reason"] == nil {
+					t.Fatalf("found %v", lines)
+				}
+				spent, _ := lines[0]["spent"].(map[string]any)
+				if spent == nil || spent["silence"] != lines[0]["took"] {
+					return fmt.Errorf("not all time was spent in waiting for the nodes: %v", lines)
+				}
+				return nil
+			})
 		})
 	}
 }

@@ -27,7 +27,7 @@ import (
 	"tandem/wire/certs"
 )
 
-// rig is a gateway in front of fake nodes. Tests with a rig run in parallel, unless they have short timeouts.
+// rig is a gateway in front of fake nodes. Tests with a rig run in parallel.
 type rig struct {
 	gatewaytest.Client
 	service *Service
@@ -97,7 +97,7 @@ func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool, m
 // Requests that must succeed must not depend on that; send them through rig.unhurried.
 func withEnoughTime(t *testing.T, test func(deadline time.Duration) error) {
 	t.Helper()
-	const deadline = 3 * time.Second
+	const deadline = 5 * time.Second
 	if err := test(deadline); err != nil {
 		t.Fatalf("with a deadline of %v: %v", deadline, err)
 	}
@@ -107,6 +107,25 @@ func withEnoughTime(t *testing.T, test func(deadline time.Duration) error) {
 // tests that need a CPU. The caller must wait for the group.
 func runBeside(t *testing.T, group *sync.WaitGroup, name string, test func(*testing.T)) {
 	group.Go(func() { t.Run(name, test) })
+}
+
+// mustTogether is like Must for several requests such as "GET /path". It sends them at once, so that their waits
+// overlap.
+func (r *rig) mustTogether(status int, requests ...string) []gatewaytest.Result {
+	r.T.Helper()
+	results := make([]gatewaytest.Result, len(requests))
+	var group sync.WaitGroup
+	for i, request := range requests {
+		method, path, _ := strings.Cut(request, " ")
+		group.Go(func() { results[i] = r.Do(method, path, "") })
+	}
+	group.Wait()
+
+	for i, request := range requests {
+		method, path, _ := strings.Cut(request, " ")
+		r.Check(results[i], status, method, path, "")
+	}
+	return results
 }
 
 // mentions returns an error unless a response's body contains all the texts.
@@ -181,6 +200,11 @@ func (r *rig) unhurried() *rig {
 	other.URL = "http://" + serveHandler(r.T, Routes(&service), !*byLibrary)
 
 	return &other
+}
+
+// direct returns a client that calls the handler, for requests that may wait for longer than a server's write timeout.
+func (r *rig) direct() gatewaytest.Client {
+	return gatewaytest.Client{T: r.T, Handler: Routes(r.service)}
 }
 
 // idLedBy returns a user id whose shard is led by the given node.

@@ -14,6 +14,7 @@ import (
 // fillForSearch creates 300 users, and returns the ids of the 30 admins named José in list order. A node examines five
 // users for each frame.
 func (r *rig) fillForSearch() []string {
+	var lines []string
 	for i := range 300 {
 		name, role := "Ada", "admin"
 		if i%5 == 0 {
@@ -22,9 +23,11 @@ func (r *rig) fillForSearch() []string {
 		if i%2 == 0 {
 			role = "guest"
 		}
-		r.Must(201, "POST", "/api/user",
-			fmt.Sprintf(`{"id":"u%d","name":%q,"email":"","group":7,"attributes":{"a&b":%q}}`, i, name, role))
+		lines = append(lines, lineOf("create",
+			fmt.Sprintf(`{"id":"u%d","name":%q,"email":"","group":7,"attributes":{"a&b":%q}}`, i, name, role)))
 	}
+	r.mustBatch(201, lines...)
+
 	r.store.Mutex.Lock()
 	r.store.MaxPage = 5
 	r.store.Mutex.Unlock()

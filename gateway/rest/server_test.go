@@ -2,6 +2,7 @@ package rest
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 	"log/slog"
@@ -289,7 +290,7 @@ func TestARefusalReachesAClientThatIsStillSending(t *testing.T) {
 	t.Parallel()
 	address := newRig(t, ample, ample/2).serveAsMain(ample)
 	const batch = "POST /api/user/batch HTTP/1.1\r\nHost: x\r\n"
-	body := strings.Repeat("x", 3*api.MaxBatchBytes)
+	body := bytes.Repeat([]byte("x"), 3*api.MaxBatchBytes)
 	length := fmt.Sprintf("Content-Length: %d\r\n\r\n", len(body))
 	chunk := fmt.Sprintf("Transfer-Encoding: chunked\r\n\r\n%x\r\n", len(body))
 
@@ -304,7 +305,15 @@ func TestARefusalReachesAClientThatIsStillSending(t *testing.T) {
 		"POST /api/user HTTP/1.1\r\nHost: x\r\n" + length: 413,
 		"POST /nowhere HTTP/1.1\r\nHost: x\r\n" + length:  404,
 	} {
-		if all := talk(t, address, head+body, "POST"); len(all) != 1 || all[0].Status != want {
+		conn, err := net.Dial("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = conn.SetDeadline(time.Now().Add(fake.MaxWait))
+		if _, err := (&net.Buffers{[]byte(head), body}).WriteTo(conn); err != nil {
+			t.Fatalf("%q: %v", head, err)
+		}
+		if all := converse(t, conn, "", "POST"); len(all) != 1 || all[0].Status != want {
 			t.Errorf("%q: got %+v, want %d", head, all, want)
 		}
 	}

@@ -23,6 +23,7 @@ import (
 
 // TestTheFrontStops checks that an idle connection is closed, and that a request in flight completes first.
 func TestTheFrontStops(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	began, goOn := make(chan struct{}, 4), make(chan struct{})
 	for _, n := range r.nodes {
@@ -96,6 +97,7 @@ func awaitSignal(t *testing.T, signal <-chan struct{}, what string) {
 const getNobody = "GET /api/user/nobody HTTP/1.1\r\nHost: x\r\n\r\n"
 
 func TestDrainFailsReadinessAndKeepsServing(t *testing.T) {
+	t.Parallel()
 	g := newStoppable(t, time.Hour)
 	g.signals <- syscall.SIGTERM
 	awaitSignal(t, g.service.Draining, "the drain")
@@ -123,6 +125,7 @@ func TestDrainFailsReadinessAndKeepsServing(t *testing.T) {
 }
 
 func TestCtrlCSkipsTheDrainAndEndsIdleConnections(t *testing.T) {
+	t.Parallel()
 	g := newStoppable(t, time.Hour)
 
 	for _, path := range []string{"/api/user/nobody", "/livez", "/status/events"} {
@@ -139,6 +142,7 @@ func TestCtrlCSkipsTheDrainAndEndsIdleConnections(t *testing.T) {
 
 // TestStopFinishesRequestsThatHaveBegun pauses a create in its request line, in its headers and in its body.
 func TestStopFinishesRequestsThatHaveBegun(t *testing.T) {
+	t.Parallel()
 	g := newStoppable(t, 0)
 
 	rests := map[net.Conn]string{}

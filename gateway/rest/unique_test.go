@@ -203,7 +203,7 @@ func TestABarePlusInsideAUniqueValueIsAMistake(t *testing.T) {
 }
 
 func TestALookupRespondsLikeAnIndexOrAScan(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slow.Test(t, "it compares about 150 queries with and without a constraint")
 	t.Parallel()
 	r := newUniqueRig(t)
 	r.store.AddIndexes(shard.EmailIndex)

@@ -176,7 +176,7 @@ func TestUnresponsiveNodeGetsFewAttempts(t *testing.T) {
 	leader.SetHook(staySilent) // it still responds to pings, so its connections stay open
 
 	ended := make(chan int, 1)
-	go func() { ended <- r.Do("GET", "/api/user/"+id, "").Status }()
+	go func() { ended <- r.direct().Do("GET", "/api/user/"+id, "").Status }()
 
 	// The replicas take turns, so the backup's requests show how often the leader could have been asked.
 	const turns = 5 * router.MaxAttemptsPerNode
@@ -197,6 +197,7 @@ func TestUnresponsiveNodeGetsFewAttempts(t *testing.T) {
 // TestEarlierAttemptsOutcomeCounts delivers the outcome of an abandoned attempt while the gateway waits for the other
 // replica.
 func TestEarlierAttemptsOutcomeCounts(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, ample, 20*time.Millisecond)
 	id := r.idLedBy(0, "v")
 	leader, backup := r.replicas(id)
@@ -244,11 +245,15 @@ func TestAFloodOfViewsBlocksNobody(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, generous, generous/4) // a response may queue behind the whole flood
 	r.store.Fill(20)
+	changes := 3000
+	if testing.Short() {
+		changes = 500
+	}
 	ended := make(chan []wire.View, len(r.nodes))
 	for i, n := range r.nodes {
 		go func() {
 			views := r.store.Current()
-			for k := range 3000 {
+			for k := range changes {
 				for s := range views {
 					views[s].Epoch = uint64(3*k + i + 2)
 				}
