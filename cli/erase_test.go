@@ -155,8 +155,8 @@ func TestBackupFailsWithoutTheErasures(t *testing.T) {
 		body   string
 		code   int
 	}{
-		{http.StatusNotFound, `{"code":"path_not_found","detail":"an earlier gateway"}`, 0},
-		{http.StatusForbidden, `{"code":"forbidden","detail":"an earlier gateway wants the role admin"}`, 0},
+		{http.StatusNotFound, `{"code":"path_not_found","detail":"no such path"}`, 2},
+		{http.StatusForbidden, `{"code":"forbidden","detail":"the role is too low"}`, 1},
 		{http.StatusNotFound, "a proxy", 2},
 		{http.StatusForbidden, "a proxy", 1},
 		{http.StatusInternalServerError, `{"code":"internal","detail":"a fault"}`, 2},

@@ -134,7 +134,7 @@ func TestNodesCommands(t *testing.T) {
 		"a drained node is needed": {"drain db-3 --wait",
 			append([]any{applied(draining), drained}, slices.Repeat([]any{kept}, settlePolls)...), 0,
 			[]string{"but keep its data directory:\n- why\n  to do: this\nCheck again"}},
-		"an earlier gateway": {"drain db-3 --wait", []any{applied(draining), drained, 400}, 0,
+		"a refused list": {"drain db-3 --wait", []any{applied(draining), drained, 400}, 0,
 			[]string{"cannot say whether the data directory of db-3 is still needed. Keep it until"}},
 		"finished at once": {"cancel", []any{applied(drained)}, 0, []string{`nodes list --removed" says whether`}},
 		"list removed":     {"list --removed", []any{kept}, 0, []string{"db-3 has left the cluster, but keep"}},

@@ -72,7 +72,7 @@ func TestPurgeCommandOutcomes(t *testing.T) {
 		"one that is behind": {[]any{withAggregator(`"running"`)}, []string{"--wait", "0s"}, 2, "aggregator-0  running"},
 		"a topic":            {[]any{withAggregator(`"purged","notCovered":["Users"]`)}, nil, 2, "deleted users: Users"},
 		"the wrong role":     {[]any{403}, nil, 3, "--token"},
-		"an earlier release": {[]any{404}, nil, 3, "404"},
+		"an unknown route":   {[]any{404}, nil, 3, "404"},
 		"no gateway":         {[]any{"{}"}, nil, 3, "is not a gateway"},
 	} {
 		if code, output := purgeAgainst(t, c.responses, c.flags...); code != c.code || !strings.Contains(output, c.want) {

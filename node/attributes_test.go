@@ -48,7 +48,7 @@ func TestAttributes(t *testing.T) {
 
 	t.Run("invalid", func(t *testing.T) { testInvalidAttributes(t, connect(t, replicas[0]), ids[2]) })
 	for _, w := range replicas {
-		t.Run("oldest protocol at "+w.Config.Name, func(t *testing.T) { testOldestProtocol(t, w, plain, rich) })
+		t.Run("reads at "+w.Config.Name, func(t *testing.T) { testReads(t, w, plain, rich) })
 	}
 
 	t.Run("text commands", func(t *testing.T) {
@@ -96,9 +96,9 @@ func testInvalidAttributes(t *testing.T, c client, id string) {
 	}
 }
 
-// testOldestProtocol checks that a gateway of the last release gets both users whole, however it reads them.
-func testOldestProtocol(t *testing.T, node *bus.Wiring, plain, rich shard.Record) {
-	c := connectAs(t, node, wire.Least)
+// testReads checks that a gateway gets both users whole, however it reads them.
+func testReads(t *testing.T, node *bus.Wiring, plain, rich shard.Record) {
+	c := connect(t, node)
 
 	for _, want := range []shard.Record{plain, rich} {
 		if got := c.askServed(&wire.Message{Kind: wire.Get, ID: 2, Record: shard.Record{ID: want.ID}}); got.Record != want {

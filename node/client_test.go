@@ -65,7 +65,7 @@ func TestClientCertificateAllowsOnlyUsers(t *testing.T) {
 func TestHelloOfAnOldProtocolIsRefused(t *testing.T) {
 	node := startCluster(t)[0]
 
-	for _, versions := range [][2]uint64{{7, 7}, {3, 7}, {7, 10}, {3, 10}} {
+	for _, versions := range [][2]uint64{{7, 7}, {3, 7}, {7, 11}, {3, 11}} {
 		for _, role := range []string{shard.RoleClient, shard.RoleGateway, shard.RoleNode} {
 			conn, err := net.Dial("tcp", node.Config.Listen)
 			if err != nil {
@@ -76,7 +76,7 @@ func TestHelloOfAnOldProtocolIsRefused(t *testing.T) {
 			g := bus.Handshake(&node.Node)
 			g.Least, g.Most, g.Role, g.Name = versions[0], versions[1], role, "db-1"
 			c := newClient(t, conn)
-			c.codec = c.codec.As(wire.Least)
+			c.codec = c.codec.As(wire.SimpleVersion)
 			got := c.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)})
 
 			if versions == [2]uint64{7, 7} && role == shard.RoleClient {

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
@@ -24,14 +23,14 @@ func TestALeapOfTheClockExpiresWritesAndIsSavedByAllNodes(t *testing.T) {
 
 	var clients []client
 	for _, node := range nodes[:2] { // the leader of shard 0, and the backup that relays to it
-		old := connectAs(t, node, capability.ClusterClock-1)
-		if old.ahead > 0 || old.ahead < -clockLeap {
-			t.Errorf("the last release's protocol: the clock is %d ns ahead of the uptime", old.ahead)
+		simple := connectAs(t, node, wire.SimpleVersion)
+		if simple.ahead > 0 || simple.ahead < -clockLeap {
+			t.Errorf("the manual's client: the clock is %d ns ahead of the uptime", simple.ahead)
 		}
-		if got := old.askServed(write(ids[node.Self], shard.Create, byte(node.Self+1))); got.Result != shard.Created {
+		if got := simple.askServed(write(ids[node.Self], shard.Create, byte(node.Self+1))); got.Result != shard.Created {
 			t.Errorf("node %d, before the leap: got %+v, want Created", node.Self, got)
 		}
-		clients = append(clients, old, connect(t, node))
+		clients = append(clients, simple, connect(t, node))
 	}
 
 	leapt := bus.ClusterClock(&nodes[2].Node) + clockLeap

@@ -44,6 +44,9 @@ func connectAs(t testing.TB, wiring *bus.Wiring, version uint64) client {
 	c := newClient(t, raw)
 	g := bus.Handshake(&wiring.Node)
 	g.Role, g.Name, g.Most = "gateway", "test", version
+	if version == wire.SimpleVersion {
+		g.Role, g.Least = shard.RoleClient, version
+	}
 	c.codec = c.codec.As(version)
 	m := c.ask(&wire.Message{Kind: wire.Hello, ID: 1, Greeting: peer.Say(g)})
 	if m.Kind != wire.Welcome || m.Greeting.Name != wiring.Config.Name || m.Clock == 0 {

@@ -28,8 +28,8 @@ func startLinks(wiring *bus.Wiring) {
 
 // runRoster connects to nodes as they are added to the cluster, and keeps the store's identity up to date. When the
 // cluster's nodes first change, it saves this node's number, so that the order of --nodes no longer matters. When the
-// cluster activates a protocol whose data the last release cannot read, it saves a newer format number, which keeps
-// that release from opening the store and its WAL.
+// cluster activates a protocol whose data needs a newer format, it saves that format's number, which keeps earlier
+// releases from opening the store and its WAL.
 func runRoster(wiring *bus.Wiring) {
 	identity := wiring.Identity
 

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/shard"
 )
@@ -15,11 +14,14 @@ type clockOffset struct {
 	isConnected bool  // the connection that has measured it is still open
 }
 
-// publishOffset publishes what a session knows of the cluster's clock. A node of the last release does not have it.
+// publishOffset publishes what a session knows of the cluster's clock.
 func publishOffset(link *Link, s *session, isConnected bool) {
-	if s.codec.Version() >= capability.ClusterClock {
-		link.shared.Store(&clockOffset{by: s.clockOffset, at: host.Clock(), isConnected: isConnected})
-	}
+	link.shared.Store(&clockOffset{by: s.clockOffset, at: host.Clock(), isConnected: isConnected})
+}
+
+// wasConnected reports whether the link that carries a node's searches has ever had a connection.
+func wasConnected(node *Node) bool {
+	return len(node.Links) > 0 && node.Links[len(node.Links)-1].shared.Load() != nil
 }
 
 // ClusterClock estimates the cluster's clock, or returns 0 if no node has reported it. Of the open connections, the

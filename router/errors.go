@@ -26,15 +26,8 @@ var (
 // ErrAbandoned is a class of ErrDeadline: the deadline was brought forward because of Wave.HasLeft.
 var ErrAbandoned = errors.New("abandoned")
 
-// ErrUnsupported is a class of ErrRejected: the write needs a protocol version that is not active (rule R66).
+// ErrUnsupported is a class of ErrRejected: the write needs a protocol version that is not active (rule R22).
 var ErrUnsupported = errors.New("unsupported")
-
-// releaseWithout returns the rejection that stands in for the response of a node whose protocol version cannot carry
-// a kind of write.
-func releaseWithout(feature string) *wire.Message {
-	return &wire.Message{Kind: wire.Error, Code: wire.Unsupported,
-		Text: "this node runs a release without " + feature + "; upgrade the nodes"}
-}
 
 // ErrNotAttempted is the cause of failure of a request whose deadline passed before the first attempt.
 var ErrNotAttempted = errors.New("the request was not sent to any node")

@@ -491,7 +491,9 @@ func (w *queryWorld) connect(indexedFields []string) {
 	for i := range w.store.Layout.Nodes {
 		name := "db-" + strconv.Itoa(i)
 		link := newLink(name, never, nil)
-		link.version.Store(new(min(wire.Most, wire.Least+w.random.Uint64N(3)))) // a third are not upgraded yet
+		if w.random.Uint64N(3) > 0 { // a third were never connected, so no survey may rely on them
+			link.shared.Store(&clockOffset{})
+		}
 		set.Nodes = append(set.Nodes, Node{Name: name, Links: []*Link{link}})
 	}
 	w.router = &Router{Config: Config{Deadline: never, Try: never, SlowRequest: never, Links: 1}, Layout: w.store.Layout,
@@ -525,7 +527,7 @@ func (w *queryWorld) takeFrames() (frames []frameInFlight) {
 		for link := node.Links[0]; len(link.requests) > 0; {
 			r := <-link.requests
 			deliver := func(m *wire.Message) { r.reply <- reply{message: m, attempt: r.attempt, to: r.to} }
-			received := asReceived(w.t, r.message, *link.version.Load())
+			received := asReceived(w.t, r.message)
 			frames = append(frames, frameInFlight{node: node.Name, request: received, deliver: deliver})
 		}
 	}

@@ -34,7 +34,6 @@ type Link struct {
 	pace      atomic.Pointer[admit.Pace]        // nil until the node first refuses a request, and without Config.Paced
 	slack     atomic.Int64                      // added to the link's timeouts, in ns
 	transit   atomic.Int64                      // how long a request may spend in the network, in ns
-	version   atomic.Pointer[uint64]            // the protocol of the latest connection; nil before the first
 	conduct   atomic.Pointer[conduct]           // how promptly the node responds
 
 	dropsLarge *atomic.Bool // as in peer.Path; the links to a node share it

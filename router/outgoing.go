@@ -3,7 +3,6 @@ package router
 import (
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
@@ -32,7 +31,6 @@ type outgoing struct {
 // to hold each of them. A request that cannot be sent gets its reply immediately.
 func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *request) []byte {
 	now := host.Clock()
-	version := s.codec.Version()
 
 	firstID, surveys := out.lastID+1, len(out.surveys)
 	hasGet := false
@@ -44,13 +42,7 @@ func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *req
 			failRequest(r, queueFullError(link.name))
 		case m == nil:
 			out.surveys = append(out.surveys, waitingSurvey{reply: r.reply, to: r.to, revision: r.survey, firstID: firstID})
-		case version < capability.ErasureFrames && m.Op == shard.EraseUser:
-			r.reply <- reply{message: releaseWithout("erasures"), attempt: r.attempt, to: r.to}
-		case version < capability.EditFrames && len(m.If)+len(m.Edits) > 0: // its frame would be a different write
-			r.reply <- reply{message: releaseWithout("if, increment, add and remove"), attempt: r.attempt, to: r.to}
-		case version < capability.ErasureFrames && m.Kind == wire.Erasures: // so its cluster cannot have any
-			r.reply <- reply{message: &wire.Message{Kind: wire.Page}, attempt: r.attempt, to: r.to}
-		case predatesConnection(r, version):
+		case m.Kind == wire.Write && r.attempt.period == shard.Period{}: // it was made before the link knew the clock
 			failRequest(r, justConnectedError(link.name))
 		default:
 			hasGet = hasGet || m.Kind == wire.Get
@@ -67,15 +59,6 @@ func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *req
 	return frames
 }
 
-// predatesConnection reports whether a request was made for a connection with another protocol version.
-func predatesConnection(r *request, version uint64) bool {
-	if version < capability.Surveys {
-		return r.message.Survey != 0
-	}
-
-	return r.message.Kind == wire.Write && r.attempt.period == shard.Period{}
-}
-
 // addPending assigns a frame id to a request and records it as pending. It returns the message to encode, which is
 // valid until the next call.
 func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message {
@@ -87,12 +70,6 @@ func addPending(out *outgoing, r *request, s *session, now int64) *wire.Message 
 	*m = *r.message
 	m.ID = out.lastID
 	m.Earliest, m.Deadline = r.attempt.period.Earliest, r.attempt.period.Deadline // only write frames carry these
-	if s.codec.Version() < capability.ClusterClock {
-		m.Deadline = r.attempt.startBy + s.clockOffset
-	}
-	if m.Kind == wire.Write && s.codec.Version() < capability.BriefOutcomes {
-		m.Fields &^= shard.Brief
-	}
 	if r.survey != 0 {
 		m.Survey, m.Epoch = r.survey, r.epoch
 	}

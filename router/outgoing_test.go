@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/wire"
@@ -93,19 +92,6 @@ func TestEachClusterIsSentOnlyItsOwnTags(t *testing.T) {
 	} {
 		if got := wireCondition(list, suffix); got.Kind != shard.OneOf || !slices.Equal(got.Versions, want) {
 			t.Errorf("suffix %q: got %v, want %v", suffix, got, want)
-		}
-	}
-}
-
-func TestOnlyANodeThatKnowsBriefOutcomesIsAskedForThem(t *testing.T) {
-	r := request{message: &wire.Message{Kind: wire.Write, Fields: shard.Brief | 1}}
-
-	for version, want := range map[uint64]uint8{
-		capability.BriefOutcomes - 1: 1, capability.BriefOutcomes: shard.Brief | 1,
-	} {
-		out := outgoing{pending: map[uint64]request{}, scratch: &wire.Message{}}
-		if got := addPending(&out, &r, &session{codec: wire.NewCodec().As(version)}, 0).Fields; got != want {
-			t.Errorf("version %d: got the fields %b, want %b", version, got, want)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package router
 import (
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -35,7 +34,7 @@ func linkToSurvey(set *ViewSet, op *Operation) *Link {
 	}
 
 	leader, backup := &set.Nodes[v.Leader], &set.Nodes[v.Backup]
-	if !isPrompt(conductOf(backup)) || min(protocolOf(leader), protocolOf(backup)) < capability.Surveys {
+	if !isPrompt(conductOf(backup)) || !wasConnected(leader) || !wasConnected(backup) {
 		return nil
 	}
 

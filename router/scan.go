@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/shard"
 	"tandem/shard/search"
@@ -76,7 +75,7 @@ func readScan(router *Router, j *Job) error {
 	}
 	startScan(router.Layout, j)
 
-	current := search.NewMatcher(&rest)
+	matcher := search.NewMatcher(&rest)
 	running := runningExchanges{timeout: exchangeTimeout, ended: make(chan endedExchange, len(set.Nodes))}
 	shortPageAt := j.caller.Began + int64(j.caller.Round/3)   // early enough to keep the deadline of an ordinary list
 	parallel := usesIndexes || rest.Count || rest.Order != "" // otherwise the first frame alone may fill the page
@@ -113,13 +112,6 @@ func readScan(router *Router, j *Job) error {
 		}
 		running.nodes &^= 1 << got.frames[0].node
 		users, failed, err := advanceScan(&j.scan, got)
-		matcher := current
-		if version := protocolOf(&set.Nodes[got.frames[0].node]); version < capability.ArrayConditions {
-			adapted := rest
-			adapted.Terms = search.ForWholeValues(rest.Terms)
-			matcher = search.NewMatcher(&adapted)
-			search.AdaptTo(matcher, version)
-		}
 		for i := range users {
 			user := &users[i]
 			if !search.Matches(matcher, user) {

@@ -32,18 +32,14 @@ func TestNoProtocolDropsAParameter(t *testing.T) {
 				t.Fatalf("got %d terms, want 2; add a case for the parameter's kind to api.parseSearch", got)
 			}
 
-			for version := uint64(wire.Least); version <= wire.Most; version++ {
-				if got := scanFrame(t, &q, version).Selection.Terms; !slices.Equal(got, q.Search.Terms) {
-					t.Errorf("protocol %d: a node tests %v, want %v", version, got, q.Search.Terms)
-				}
+			if got := scanFrame(t, &q).Selection.Terms; !slices.Equal(got, q.Search.Terms) {
+				t.Errorf("a node tests %v, want %v", got, q.Search.Terms)
 			}
 		})
 	}
 }
 
-// The frame of the oldest protocol has further fields for some conditions, which stay empty. Its nodes also compare an
-// array as a whole, unless the operator is Has.
-func TestNodesOfEveryProtocolSelectTheSameUsers(t *testing.T) {
+func TestAScanFrameSelectsTheUsersOfItsQuery(t *testing.T) {
 	t.Parallel()
 	users := []shard.Record{
 		{ID: "a", Name: "Ada", Email: "a@x", Group: 1, Created: 1, Attributes: `{"tag":"red"}`},
@@ -69,25 +65,22 @@ func TestNodesOfEveryProtocolSelectTheSameUsers(t *testing.T) {
 			t.Fatalf("%v: %v", c.parameters, bad)
 		}
 
-		for version := uint64(wire.Least); version <= wire.Most; version++ {
-			matcher := search.NewMatcher(scanFrame(t, &q, version).Selection)
-			search.AdaptTo(matcher, version)
+		matcher := search.NewMatcher(scanFrame(t, &q).Selection)
 
-			var got string
-			for _, user := range users {
-				if search.Matches(matcher, &user) {
-					got += user.ID
-				}
+		var got string
+		for _, user := range users {
+			if search.Matches(matcher, &user) {
+				got += user.ID
 			}
-			if got != c.want {
-				t.Errorf("%v in protocol %d: got the users %q, want %q", c.parameters, version, got, c.want)
-			}
+		}
+		if got != c.want {
+			t.Errorf("%v: got the users %q, want %q", c.parameters, got, c.want)
 		}
 	}
 }
 
-// scanFrame returns the first frame of a query's scan, as a node of a protocol version decodes it.
-func scanFrame(t *testing.T, q *api.ListQuery, version uint64) *wire.Message {
+// scanFrame returns the first frame of a query's scan, as a node decodes it.
+func scanFrame(t *testing.T, q *api.ListQuery) *wire.Message {
 	t.Helper()
 	j := NewJob(q, Caller{})
 	j.unsuitable = []Source{FromIndex}
@@ -95,16 +88,15 @@ func scanFrame(t *testing.T, q *api.ListQuery, version uint64) *wire.Message {
 	startScan(shard.Layout{Nodes: 1, Shards: 1}, &j)
 
 	link := newLink("db-0", never, nil)
-	link.version.Store(&version)
 	frames := planScan(&j, &ViewSet{Nodes: []Node{{Links: []*Link{link}}}}, []int{0}, false, 0)
 
-	return asReceived(t, frames[0].message, version)
+	return asReceived(t, frames[0].message)
 }
 
-// asReceived returns a message as a node decodes it in a protocol version.
-func asReceived(t *testing.T, sent *wire.Message, version uint64) *wire.Message {
+// asReceived returns a message as a node decodes it.
+func asReceived(t *testing.T, sent *wire.Message) *wire.Message {
 	t.Helper()
-	codec := wire.NewCodec().As(version)
+	codec := wire.NewCodec()
 	frame := codec.AppendFrame(nil, sent)
 	body, err := wire.ReadFrame(bufio.NewReader(bytes.NewReader(frame)), nil)
 	if err != nil {

@@ -1,7 +1,6 @@
 package router
 
 import (
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
 	"tandem/wire"
@@ -62,9 +61,6 @@ func planScan(j *Job, set *ViewSet, nodes []int, parallel bool, survey uint64) (
 
 		own := selection
 		own.Above = []byte(rest.above)
-		if protocolOf(&set.Nodes[node]) < capability.ArrayConditions {
-			own.Terms = search.ForWholeValues(own.Terms)
-		}
 		m := &wire.Message{Kind: wire.Search, Shard: uint64(s), After: []byte(rest.after), Selection: &own}
 		m.Limit = uint64(room)
 		m.Survey = survey
@@ -106,18 +102,4 @@ func roomFor(j *Job, s int) int {
 // canJoin reports whether a frame can search the rest of a further shard. Its After applies only to its first.
 func canJoin(m *wire.Message, rest *remainder) bool {
 	return len(m.Set) < maxFrameShards && rest.after == "" && rest.above == string(m.Selection.Above)
-}
-
-// protocolOf returns the protocol version of the link that carries a node's searches, or 0 before its first connection.
-func protocolOf(node *Node) uint64 {
-	if len(node.Links) == 0 {
-		return 0
-	}
-
-	last := node.Links[len(node.Links)-1] // the link that sendFrames uses for searches
-	if version := last.version.Load(); version != nil {
-		return *version
-	}
-
-	return 0
 }

@@ -56,7 +56,6 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 	readFailure := make(chan error, 1)
 	s.progress = make(chan struct{}, 1)
 	go readLink(link, s, responses, readFailure, quit)
-	link.version.Store(new(s.codec.Version()))
 	publishOffset(link, &s, true)
 	defer publishOffset(link, &s, false)
 

@@ -4,7 +4,6 @@ import (
 	"math/bits"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -34,11 +33,11 @@ func usableNodes(set *ViewSet, excluded Exclusions) (mask uint64) {
 }
 
 // newSurvey returns the survey of some nodes, as shard.SurveyedNodes returns them. cover has a node for each shard. If
-// there are none, or one runs the last release, the replicas must ask their partners instead.
+// there are none, or one was never connected, the replicas must ask their partners instead.
 func newSurvey(set *ViewSet, cover []int, nodes uint64) survey {
 	isPossible := nodes != 0
 	for rest := nodes; rest != 0; rest &= rest - 1 {
-		isPossible = isPossible && protocolOf(&set.Nodes[bits.TrailingZeros64(rest)]) >= capability.Surveys
+		isPossible = isPossible && wasConnected(&set.Nodes[bits.TrailingZeros64(rest)])
 	}
 	if isPossible {
 		return survey{revision: shard.RevisionOf(set.Views, &set.Topology), nodes: nodes}

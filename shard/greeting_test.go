@@ -4,8 +4,6 @@ import (
 	"encoding/hex"
 	"strings"
 	"testing"
-
-	"tandem/internal/capability"
 )
 
 // atGreeting returns the handshake of a process of the cluster with the nodes a, b and c.
@@ -55,14 +53,7 @@ func TestHandshakeMismatches(t *testing.T) {
 		{"a gateway with fewer nodes", ring("a", "b"), RoleGateway, OtherRing, nil},
 		{"other shards", func(g Greeting) Greeting { g.Shards = 48; return g }, RoleGateway, OtherShards,
 			[]string{"24", "48"}},
-		{"a lease longer than the grace here", times(1000, 1200), RoleNode, OtherLease, []string{"120 ms", "1000 ms"}},
-		{"a lease that leaves nothing for drift", times(110, 200), RoleNode, OtherLease, nil},
-		{"a lease that just fits", times(109, 200), RoleNode, "", nil},
-		{"a grace shorter than the lease here", times(50, 100), RoleNode, OtherLease,
-			[]string{"--grace of 100 ms", "--lease of 100 ms of a"}},
-		{"a grace that just fits", times(10, 110), RoleNode, "", nil},
-		{"a lease below zero", times(-1, 120), RoleNode, OtherLease, nil},
-		{"the max lease", func(g Greeting) Greeting { g.Lease = 1<<63 - 1; return g }, RoleNode, OtherLease, nil},
+		{"a lease longer than the grace here", times(1000, 1200), RoleNode, "", nil},
 		{"a gateway has no lease", times(0, 0), RoleGateway, "", nil},
 		{"an unknown role", func(g Greeting) Greeting { g.Role = "king"; return g }, RoleNode, OtherName, []string{"king"}},
 		{"a node that is not in the ring", func(g Greeting) Greeting { g.Name = "d"; return g }, RoleNode, OtherName,
@@ -86,19 +77,6 @@ func TestHandshakeMismatches(t *testing.T) {
 			if !strings.Contains(text+backText, want) {
 				t.Errorf("%s: neither %q nor %q names %s", c.what, text, backText, want)
 			}
-		}
-	}
-}
-
-// Rule R25.
-func TestLeaseTimesAreComparedOnlyBesideTheLastRelease(t *testing.T) {
-	for most, want := range map[uint64]Misfit{capability.ConfirmedReads - 1: OtherLease, capability.ConfirmedReads: ""} {
-		mine, theirs := atGreeting(RoleNode, "a"), atGreeting(RoleNode, "b")
-		mine.Most, theirs.Most, theirs.Lease = capability.ConfirmedReads, most, 2*mine.Grace
-
-		in, _ := Fits(mine, theirs, "")
-		if back, _ := Fits(theirs, mine, ""); in != want || back != want {
-			t.Errorf("beside version %d: got the mismatches %q and %q, want %q", most, in, back, want)
 		}
 	}
 }
@@ -238,7 +216,6 @@ func TestOnlyANewNodeThatFitsAwaitsAdd(t *testing.T) {
 		"new":             {func(*Greeting) {}, true},
 		"another cluster": {func(g *Greeting) { g.Cluster = awaitsAdd }, false},
 		"other shards":    {func(g *Greeting) { g.Shards++ }, false},
-		"a longer lease":  {func(g *Greeting) { g.Lease = 2 * g.Grace }, false},
 		"a name in use":   {func(g *Greeting) { g.Name = "a" }, false},
 		"a former member": {func(g *Greeting) { g.Incarnation = atGreeting(RoleNode, "a").Incarnation }, false},
 	} {

@@ -12,7 +12,8 @@ import (
 // both big-endian.
 //
 // The last reading is of the cluster's clock, and fixes when a write expires. The others are of the boot-time clocks of
-// a gateway and of some nodes. They let a gateway reject an old stamp by itself, also beside the last release.
+// a gateway and of some nodes. They let a gateway reject an old stamp by itself. A gateway of v0.11.0
+// refuses a stamp without them.
 
 const (
 	// driftDivisor bounds how much the rates of two boot-time clocks usually differ: by one sixth.

@@ -11,7 +11,7 @@ const (
 	WrongIncarnation                 // handshake: same cluster name, but a separately bootstrapped cluster
 	WrongRing                        // handshake: different nodes, or the same nodes in a different order
 	WrongShards                      // handshake: different number of shards
-	WrongLease                       // handshake: incompatible lease times
+	_                                // unused
 	WrongName                        // handshake: the node's name is not in the ring, or is the receiver's own
 	WrongStore                       // handshake: the node's store has been replaced by another
 	BadRequest                       // a field has an invalid value

@@ -3,15 +3,14 @@
 // detail to implement it in another language. docs/internals/wire.md has the part that a simple client needs.
 //
 // To add a frame kind, add its constant in kind.go, its name in shape.go, its row in layout.go and in the frame
-// table below, and a sample in wire_test.go. In layout.go, also list it in hasChecksum if it needs a checksum, and
-// check that kindCount excludes it from earlier versions. Changing the frames of a released version requires a new
-// version.
+// table below, and a sample in wire_test.go. In layout.go, also list it in hasChecksum if it needs a checksum.
+// Adding a kind, or changing the frames of a released version, requires a new version.
 //
 // # Frame format
 //
 // A connection carries a stream of msgpack values, two per frame: the body length as a uint32, always in its five-byte
 // form, and the body, an array that starts with the kind and the request id. Any msgpack tool can therefore read a
-// capture, and every frame starts with the byte 0xce. In version 11, this requests user 13AE742 of shard 3 of 24:
+// capture, and every frame starts with the byte 0xce. In version 7, this requests user 13AE742 of shard 3 of 24:
 //
 //	ce 00 00 00 0d 95 05 02 03 a7 31 33 41 45 37 34 32 00
 //
@@ -59,12 +58,11 @@
 //   - append elements to the greeting. A sender writes the greeting of its highest version, because it does not know
 //     the peer's versions yet. An older receiver skips the elements that it does not know.
 //
-// This build supports versions 11 and 12. Version 12 adds the position of a page, authrevision, authrequired, erasures,
-// the operation erase, the cluster's clock with uptime and earliest, urged, survey, the code outdated, the named of
-// an ask, the base of a position, and if, edits and digests.
+// This build supports version 12.
 //
 // A greeting with the role client and the range 7 to 7 is that of the manual's client, which works with every release.
-// It stands for the lowest version that the receiver supports.
+// Its frames lack these fields: authrevision, authrequired and uptime; the survey and epoch of a get; the earliest, if
+// and edits of a write; and the survey of an outcome.
 //
 // Some things never change, because they are read before a version is agreed on: the format byte and the length, the
 // kind and request id, the first two elements of the greeting, and the kinds error and hello.
@@ -89,8 +87,8 @@
 // write the readings between which it may start. A later write fails with overdue, and an earlier one with unavailable.
 // No leader executes two attempts of a write if all their periods lie within 10 s.
 //
-// In version 11, only welcome and pong have a clock, and it belongs to the connection. It equals the node's uptime at
-// the handshake, and then advances with the cluster's.
+// In version 7, the clock belongs to the connection. It equals the node's uptime at the handshake, and then
+// advances with the cluster's.
 //
 // # Surveys
 //
@@ -180,7 +178,7 @@
 //	count        requests the user counts of shards
 //	counts       response to count
 //	list         requests a range of one shard's users
-//	page         response to list; further pages follow while more is true. From version 12, the last page of a list
+//	page         response to list; further pages follow while more is true. The last page of a list
 //	             without a filter has a position in the log: that of the last write which the pages may reflect
 //	ask          starts a replication stream by asking where the backup's log ends
 //	position     response to ask: the end of the backup's log, all of which is stored
@@ -261,12 +259,12 @@
 //	expiry                  [lsn lsn …], at most 64: the request ids up to the LSN at index k expire in k seconds
 //	code op fields state result phase
 //	                        unsigned integers below 256; see Code, IsUnhealthy, and shard.Op, shard.HasName and
-//	                        shard.Result. From version 12, the fields of a write can have shard.Brief
+//	                        shard.Result. The fields of a write can have shard.Brief
 //	clock                   nanoseconds on the cluster's clock when the frame was sent; see Clocks
-//	uptime                  from version 12: likewise on the sender's boot-time clock
-//	earliest deadline       the first and last reading of clock at which a write may start; earliest is from version 12
-//	survey                  from version 12: the cluster frame's revision plus the epochs of all views, or 0 for none
-//	urged                   from version 12: boolean; the ping is sent ahead of its time, because responses wait for it
+//	uptime                  likewise on the sender's boot-time clock
+//	earliest deadline       the first and last reading of clock at which a write may start
+//	survey                  the cluster frame's revision plus the epochs of all views, or 0 for none
+//	urged                   boolean; the ping is sent ahead of its time, because responses wait for it
 //	start                   the start number of the pinging process, which increases each time its store is started
 //	lease                   nanoseconds for which a granted lease lasts; the receiver ignores it
 //	at                      when the ping was sent, in nanoseconds on the pinging node's boot-time clock.
@@ -287,8 +285,8 @@
 //	known                   [start nonce]: the latest start of the dialer's store known to the cluster; zeros if none
 //	reached, resumed        that store's latest known checkpoint; and the one with which the sender's
 //	                        process began, plus 1, or 0 until it takes part in the cluster
-//	authrevision            from version 12: unsigned integer that increases with each change of authrequired
-//	authrequired            from version 12: boolean; a gateway that takes no tokens must serve nobody
+//	authrevision            unsigned integer that increases with each change of authrequired
+//	authrequired            boolean; a gateway that takes no tokens must serve nobody
 //	founders                [store store …], at most 64: the stores that bootstrapped the cluster; empty until then
 //	record                  [id name email group epoch lsn created updated attributes]. The times are Unix milliseconds,
 //	                        or 0 if unknown. attributes is a JSON object as a string, without white space or optional
@@ -300,10 +298,10 @@
 //	match unless            preconditions. [] is none, [1] matches a user of any version, and
 //	                        [2 epoch lsn epoch lsn …], at most 16 pairs, matches a user with one of these versions.
 //	                        The write is applied only if the user satisfies match and does not satisfy unless
-//	if                      from version 12: terms, as in selection, that must select the user of an update or a delete
-//	edits                   from version 12: [op path value …], at most 64, for an update. op is 0 increment, 1 remove or
+//	if                      terms, as in selection, that must select the user of an update or a delete
+//	edits                   [op path value …], at most 64, for an update. op is 0 increment, 1 remove or
 //	                        2 add. path is as the field of a term, and value is JSON; see shard.Edit
-//	digests                 from version 12: [entry edits …], the shard.Entry.Edits of each write that had edits
+//	digests                 [entry edits …], the shard.Entry.Edits of each write that had edits
 //	tokens                  [reservation epoch lsn upto …], at most 512; see shard.Token
 //	constraints             [field state …], at most 32; see Constraint. With it, and in get and write, revision is
 //	                        that of the constraints
@@ -356,7 +354,7 @@
 //	ring               unsigned integer: xxhash64 (seed 0) of the node names in ring order, joined by ","
 //	shards             unsigned integer: the number of shards
 //	lease grace        nanoseconds: how long the sender's leases last, and how long it waits before it replaces a
-//	                   leader; 0 from a gateway. They are compared only if a node lacks version 12
+//	                   leader; 0 from a gateway. They are not compared
 //	store              unsigned integer: the member id of the sender's store; 0 from a gateway
 //	start nonce        unsigned integers: the start number of the store, and a random number that identifies the
 //	                   process; 0 from a gateway
@@ -366,7 +364,7 @@
 //	                   rejects a hello for this sends its welcome before it disconnects, so that both sides know
 //
 // If two greetings are incompatible, the handshake fails with an error frame. Each reason has its own code (versions,
-// cluster, incarnation, ring, shards, lease times, name), and the text gives the values of both sides.
+// cluster, incarnation, ring, shards, name), and the text gives the values of both sides.
 //
 // # Checksum
 //

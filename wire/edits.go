@@ -6,7 +6,6 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
@@ -15,11 +14,11 @@ var (
 		{Name: "value", Type: String}}
 	digestElements = uintElements("entry", "edits")
 
-	condition = addedIn(capability.EditFrames,
-		listField("if", termElements, maxTerms, writeTerm, readTerm, func(m *Message) *[]shard.Term { return &m.If }))
-	edits = addedIn(capability.EditFrames, listField("edits", editElements, shard.MaxEdits, writeEdit, readEdit,
-		func(m *Message) *[]shard.Edit { return &m.Edits }))
-	digests = addedIn(capability.EditFrames, newField(repeated("digests", digestElements), encodeDigests, decodeDigests))
+	condition = listField("if", termElements, maxTerms, writeTerm, readTerm,
+		func(m *Message) *[]shard.Term { return &m.If })
+	edits = listField("edits", editElements, shard.MaxEdits, writeEdit, readEdit,
+		func(m *Message) *[]shard.Edit { return &m.Edits })
+	digests = newField(repeated("digests", digestElements), encodeDigests, decodeDigests)
 )
 
 func writeEdit(e *msgpack.Encoder, edit *shard.Edit) error {

@@ -37,6 +37,9 @@ func addedIn(version uint64, f field) field {
 	return f
 }
 
+// notSimple returns a copy of a field that the frames of SimpleVersion lack.
+func notSimple(f field) field { return addedIn(SimpleVersion+1, f) }
+
 // In the constructors below, ptr returns the address of the field's value within a message.
 
 func uintField(name string, ptr func(*Message) *uint64) field {

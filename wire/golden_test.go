@@ -3,7 +3,6 @@ package wire
 import (
 	"bytes"
 	"encoding/hex"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -13,15 +12,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"tandem/shard"
 )
 
 var update = flag.Bool("update", false, "write the golden bytes instead of comparing with them")
 
 // lastReleased is the highest protocol version that has been released. -update leaves the golden bytes of such versions
 // alone, so that a change to their frames fails the test.
-const lastReleased = 11
+const lastReleased = 12
 
 // row matches one line of the frame table in doc.go: kind, name, crc, direction, fields. Columns are two spaces apart.
 var row = regexp.MustCompile(`(?m)^//\t(\d+) {2,}(\w+) {2,}(crc|-) {2,}(\S+(?: \S+)*) {2,}(\S+(?: \S+)*)$`)
@@ -89,7 +86,7 @@ func TestExamplesInDocAreFrames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		codec, m := NewCodec().As(Least), &Message{}
+		codec, m := NewCodec().As(SimpleVersion), &Message{}
 		if err := codec.Decode(m, frame[HeadSize:]); err != nil {
 			t.Fatalf("%s: %v", line[1], err)
 		}
@@ -104,21 +101,15 @@ func TestExamplesInDocAreFrames(t *testing.T) {
 }
 
 // TestGoldenBytes compares each kind's frame with testdata/golden, so that other builds can read what this one writes.
-// A later version's directory has only the frames that it adds or changes.
+// An earlier version's directory has only the frames that differ from the next version's.
 func TestGoldenBytes(t *testing.T) {
 	all, used := names(t), map[string]bool{}
 	for i, sample := range samples() {
 		before := ""
-		for version := uint64(Least); version <= Most; version++ {
+		for _, version := range Versions() {
 			codec, m := NewCodec().As(version), sentBy(version, *sample)
 			frame, got := codec.AppendFrame(nil, m), &Message{}
 			err := codec.Decode(got, frame[HeadSize:])
-			if m.Kind >= kindCount(version) {
-				if !errors.Is(err, ErrFrame) {
-					t.Errorf("version %d accepts %s: %v", version, all[i], err)
-				}
-				continue
-			}
 			if err != nil || !reflect.DeepEqual(got, m) {
 				t.Errorf("%s in version %d: the round trip returned %+v, %v", all[i], version, got, err)
 			}
@@ -143,15 +134,5 @@ func TestGoldenBytes(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("testdata", "golden", "*", "*"))
 	if err != nil || len(files) != len(used) {
 		t.Errorf("%d golden files, of which %d are used: %v", len(files), len(used), err)
-	}
-}
-
-// A gateway of the last release repeats some terms of a search in fields that this build sends empty.
-func TestSearchOfTheLastReleaseIsDecoded(t *testing.T) {
-	frame, _ := hex.DecodeString("ce000000449e270c02c4016b6404a00795a46c6f766501020392a4726f6c65a561646d696e96a46e616d65c3c2c40161c4016295a567726f7570a137020100a46e616d6592020509c3")
-	got, want := &Message{}, sentBy(lastReleased, *samples()[Search])
-	want.Fields, want.Record.Group, want.More = shard.HasGroup, 7, true
-	if err := NewCodec().As(lastReleased).Decode(got, frame[HeadSize:]); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }

@@ -22,9 +22,9 @@ var written = "\xdc\x00\x10\x06\x01\x00\x00\xc4\x10" + strings.Repeat("\x01", 16
 // emptyRecord is a record of version 5 that has only an id.
 const emptyRecord = "\x99\xa1a\xa0\xa0\x00\x00\x00\x00\x00\xa0"
 
-// greetingBytes returns a hello body of version 11 whose greeting has n elements. more follows the first 14 of them.
+// greetingBytes returns a hello body of version 12 whose greeting has n elements. more follows the first 14 of them.
 func greetingBytes(n byte, more string) string {
-	return "\x93\x01\x01\xdc\x00" + string(n) + "\x0b\x0b\xa0\xa0\xa0\xa0\xc4\x00\x01\x18\x00\x00\x00\x00\x00" + more
+	return "\x93\x01\x01\xdc\x00" + string(n) + "\x0c\x0c\xa0\xa0\xa0\xa0\xc4\x00\x01\x18\x00\x00\x00\x00\x00" + more
 }
 
 // greetingEnd is the last three elements of a greeting.
@@ -108,7 +108,7 @@ func TestHostileBodies(t *testing.T) {
 			"byte 3: field counts: expected pairs of shard and users, found 1 elements"},
 		"greeting empty":        {"\x93\x01\x01\x90", "byte 3: field greeting: expected 2 to 32 elements, found 0"},
 		"greeting half a range": {"\x93\x01\x01\x91\x03", "byte 3: field greeting: expected 2 to 32 elements, found 1"},
-		"greeting short":        {"\x93\x01\x01\x92\x0b\x0b", "byte 3: field greeting: expected 17 elements, found 2"},
+		"greeting short":        {"\x93\x01\x01\x92\x0c\x0c", "byte 3: field greeting: expected 17 elements, found 2"},
 		"greeting one short": {greetingBytes(16, greetingEnd[:2]),
 			"byte 3: field greeting: expected 17 elements, found 16"},
 		"greeting one more": {greetingBytes(18, greetingEnd+"\x00"),
@@ -128,12 +128,12 @@ func TestHostileBodies(t *testing.T) {
 			"byte 3: field greeting: lease: expected an unsigned integer, found 0xff"},
 		"two greetings": {"\x94\x01\x01" + greetingBytes(17, greetingEnd)[3:] + "\x00",
 			"byte 0: expected 3 elements for kind 1, found 4"},
-		"known of one": {"\x98\x02\x01" + greetingBytes(17, greetingEnd)[3:] + "\x05\x90\x91\x01\x00\x00",
+		"known of one": {"\x9b\x02\x01" + greetingBytes(17, greetingEnd)[3:] + "\x05\x90\x91\x01\x00\x00\x00\xc2\x00",
 			"field known: expected 2 to 2 elements, found 1"},
 		"lease of 64 bits": {"\x9b\x15\x00\x05\x05\xcf\xff\xff\xff\xff\xff\xff\xff\xff\x00\x90\x90\x00\x00\xc2",
 			"byte 5: field lease: expected at most 9223372036854775807, found 18446744073709551615"},
-		"too many founders": {"\x98\x02\x01" + greetingBytes(17, greetingEnd)[3:] + "\x05\xdc\x00\x41" +
-			strings.Repeat("\x01", 65) + "\x92\x00\x00\x00\x00", "field founders: expected 0 to 64 elements, found 65"},
+		"too many founders": {"\x9b\x02\x01" + greetingBytes(17, greetingEnd)[3:] + "\x05\xdc\x00\x41" +
+			strings.Repeat("\x01", 65) + "\x92\x00\x00\x00\x00\x00\xc2\x00", "field founders: expected 0 to 64 elements, found 65"},
 		"odd claims": {"\x95\x16\x00\x05\x00\x93\x01\x01\x01",
 			"byte 5: field claims: expected pairs of shard and epoch, found 3 elements"},
 		"claim below zero": {"\x95\x16\x00\x05\x00\x92\x01\xff",

@@ -6,8 +6,8 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// query is the field in which the last release repeats some terms of a search's selection. It is sent empty. A receiver
-// checks its types, and drops its values.
+// query is an unused field of protocol 12's search frame. It is sent empty. A receiver checks its types, and drops its
+// values.
 var (
 	attributeElements = []Shape{{Name: "key", Type: String}, {Name: "text", Type: String}}
 	queryElements     = []Shape{

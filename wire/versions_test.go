@@ -21,7 +21,7 @@ func testCodec(least, most uint64) Codec {
 		later.since, older.until, between.since = 4, 3, 4
 		table[Get] = []field{shardNumber, userID, revision, later}
 		table[Pong] = []field{between, clock, text}
-		table[LeasePing] = []field{start, at, lease, older, claims, lastEntries, syncTime}
+		table[LeasePing] = []field{start, at, lease, older, claims, lastEntries, syncTime, clock, urged}
 		known := uintField("epoch", func(m *Message) *uint64 { return &m.Epoch })
 		known.since = 4
 		fields = append(slices.Clone(fields), known)
@@ -122,7 +122,7 @@ func TestFrameOfOtherVersionIsRejected(t *testing.T) {
 func TestNewerCodecSpeaksOlderVersion(t *testing.T) {
 	later := testCodec(3, 4)
 	later.version = 3
-	for _, m := range samples()[:kindCount(3)] {
+	for _, m := range samples() {
 		m = sentBy(3, *m)
 		if m.Kind == Hello || m.Kind == Welcome {
 			continue // TestVersionNegotiation has those
@@ -174,13 +174,13 @@ func TestOnlyTheSimpleClientMayNameItsVersion(t *testing.T) {
 		role        string
 		least, most uint64
 		accepted    bool
-	}{{"client", 7, 7, true}, {"gateway", 7, 7, false}, {"node", 7, 7, false}, {"client", 3, 7, false}, {"client", 7, 10, false}} {
+	}{{"client", 7, 7, true}, {"gateway", 7, 7, false}, {"node", 7, 7, false}, {"client", 3, 7, false}, {"client", 7, 11, false}} {
 		hello := &Message{Kind: Hello, Greeting: Greeting{Least: c.least, Most: c.most, Role: c.role}}
 		heard, err := decoded(NewCodec().AppendFrame(nil, hello)[HeadSize:])
 		if err != nil {
 			t.Fatal(err)
 		}
-		if codec, ok := NewCodec().Agree(heard.Greeting); ok != c.accepted || ok && codec.Version() != Least {
+		if codec, ok := NewCodec().Agree(heard.Greeting); ok != c.accepted || ok && codec.Version() != SimpleVersion {
 			t.Errorf("%+v: got version %d, accepted = %t", c, codec.Version(), ok)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
 )
@@ -124,35 +123,25 @@ func samples() []*Message {
 
 // sentBy returns a sample as it is sent by a process whose highest protocol version is the given one.
 func sentBy(version uint64, m Message) *Message {
-	if version < capability.PagePositions && m.Kind == Page {
-		m.LastEpoch, m.LSN = 0, 0
+	if m.Kind == Hello || m.Kind == Welcome {
+		m.Greeting.Least, m.Greeting.Most = 11, max(version, lastReleased) // as the last release has sent them
 	}
-	if version < capability.AuthFrames {
-		m.Auth = shard.Auth{}
+	if version > SimpleVersion {
+		return &m
 	}
-	if version < capability.ClusterClock {
-		m.Uptime, m.Earliest = 0, 0
-		if m.Kind != Welcome && m.Kind != Pong {
-			m.Clock = 0
-		}
-	}
-	if version < capability.EditFrames {
-		m.If, m.Edits = nil, nil
-	}
-	if version < capability.Surveys {
-		m.Survey, m.Urged = 0, false
-	}
-	if version == lastReleased && (m.Kind == Hello || m.Kind == Welcome) {
-		m.Greeting.Least, m.Greeting.Most = 3, version
+
+	m.Auth, m.Uptime, m.Earliest, m.If, m.Edits = shard.Auth{}, 0, 0, nil, nil
+	if m.Kind == Get || m.Kind == Outcome {
+		m.Survey, m.Epoch = 0, 0
 	}
 	return &m
 }
 
 // TestEarlierVersionsOmitLaterFields checks that new fields leave no trace in a frame of a released version.
 func TestEarlierVersionsOmitLaterFields(t *testing.T) {
-	for version := uint64(Least); version < Most; version++ {
+	for _, version := range Versions()[1:] {
 		codec := NewCodec().As(version)
-		for _, m := range samples()[Ping:kindCount(version)] {
+		for _, m := range samples()[Ping:] {
 			got, want := codec.AppendFrame(nil, m), codec.AppendFrame(nil, sentBy(version, *m))
 			if !bytes.Equal(got, want) {
 				t.Errorf("kind %d in version %d: got % x, want % x", m.Kind, version, got, want)

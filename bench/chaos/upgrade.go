@@ -40,8 +40,7 @@ func (UpgradeCommand) Help() string {
 	return `While versions are mixed, it kills old and new processes, rolls a node and the gateway back, and rebuilds a
 wiped node of each version from the other. Each round is checked as in "bench chaos". Indexes built before,
 during and after the upgrade must find the right users before every round, and after the activation of the new
-protocol also at the old gateway. The old version must be the last release. Until the activation,
-increments and conditional writes may be refused, but must then have no effect.
+protocol also at the old gateway. The old version must be the last release.
 
 Requests may be late, but may fail only while the single gateway restarts. Only a --soak above ten minutes, on
 an idle machine, covers the automatic switch to a new protocol version.`

@@ -168,7 +168,7 @@ func TestIncrementsCountOnceAndConditionsHold(t *testing.T) {
 		"no response explains a 412": {update(1, pay(8), 503, ""), update(5, pay(7), 412, ""), get(has(2))},
 		"roles":                      {update(1, swap, 200, has(10, `"y","z"`)), update(5, swap, 200, has(10, `"y","z"`))},
 		"conditional deletes":        {remove(1, 11, 412), remove(5, 10, 204), remove(9, 10, 404), gone},
-		"refused before an upgrade":  {update(1, deposit, 422, ""), remove(1, 5, 400), get(has(10))},
+		"refused, without an effect": {update(1, deposit, 422, ""), remove(1, 5, 400), get(has(10))},
 	}
 	illegal := map[string]history{
 		"counted twice":                {update(1, deposit, 200, has(16))},

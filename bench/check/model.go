@@ -97,7 +97,7 @@ func stepUser(s UserState, in input, out output) (bool, UserState) {
 	holds := workload.Holds(in.Change, s.User)
 	mayChange := mayExist && mayMatch && (holds || !s.Complete)
 
-	if target.IsInvalid(out.Status) { // a history has these only if the cluster is outdated
+	if target.IsInvalid(out.Status) { // that is reported as a wrong response, and must have no effect
 		return true, s
 	}
 

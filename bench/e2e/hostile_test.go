@@ -18,7 +18,6 @@ import (
 
 	"tandem/bench/workload"
 	"tandem/cli/dev"
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -221,12 +220,7 @@ func (c *testCluster) hostileFrames(t *testing.T) {
 		wire.WrongIncarnation: func(g wire.Greeting) wire.Greeting { g.Incarnation[0] = 1; return g },
 		wire.WrongRing:        func(g wire.Greeting) wire.Greeting { g.Ring++; return g },
 		wire.WrongShards:      func(g wire.Greeting) wire.Greeting { g.Shards++; return g },
-		wire.WrongLease: func(g wire.Greeting) wire.Greeting {
-			g.Role, g.Name, g.Lease, g.Grace = "node", "db-1", 1e9, 2e9
-			g.Most = capability.ConfirmedReads - 1 // only the last release depends on promises
-			return g
-		},
-		wire.WrongName: func(g wire.Greeting) wire.Greeting { g.Role = "king"; return g },
+		wire.WrongName:        func(g wire.Greeting) wire.Greeting { g.Role = "king"; return g },
 	} {
 		g := change(c.greeting())
 		hello := wire.NewCodec().AppendFrame(nil, &wire.Message{Kind: wire.Hello, ID: 1, Greeting: g})

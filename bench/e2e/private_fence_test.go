@@ -90,10 +90,9 @@ func TestMarkingFencesTheAggregatorOfAnotherGateway(t *testing.T) {
 	c.plant(markedID, marker)
 	feed := c.must(200, "GET", "/api/user/changes?since=now", "")
 
-	// Like an aggregator of an earlier release, this one keeps its copy and calls it current.
+	// This faulty aggregator keeps its copy and calls it current.
 	outdated := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set(api.PartitionHeader, "0/1")
-		w.Header().Set(api.AttributesHeader, "true")
 		w.Header().Set(api.IncarnationHeader, feed.header.Get(api.IncarnationHeader))
 		fmt.Fprint(w, marker)
 	}))

@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 
 	"tandem/bench/inspect/frametext"
@@ -37,8 +38,8 @@ func (c encCommand) Run() error { return encodeLines(c, os.Stdin, os.Stdout) }
 // frames after it.
 func encodeLines(c encCommand, in io.Reader, out io.Writer) error {
 	codec := wire.NewCodec().As(cmp.Or(c.Protocol, wire.Most))
-	if codec.Version() < wire.Least || codec.Version() > wire.Most {
-		return fmt.Errorf("%w: --protocol: expected %d to %d, found %d", ErrSettings, wire.Least, wire.Most, c.Protocol)
+	if !slices.Contains(wire.Versions(), codec.Version()) {
+		return fmt.Errorf("%w: --protocol: expected one of %v, found %d", ErrSettings, wire.Versions(), c.Protocol)
 	}
 
 	lines := bufio.NewScanner(in)

@@ -22,8 +22,8 @@ var notData = regexp.MustCompile(`(?m)^[0-9a-f]{8}|\|.*$|\s`)
 // goldenFrames returns one frame of each kind of a protocol version, by the kind's name.
 func goldenFrames(t testing.TB, version uint64) map[string][]byte {
 	t.Helper()
-	var files []string // the frames of newer versions come last, and overwrite older ones
-	for v := range version + 1 {
+	var files []string // the frames of earlier versions come last, and overwrite those of later ones
+	for v := uint64(wire.Most); v >= version; v-- {
 		own, _ := filepath.Glob(fmt.Sprintf("../../wire/testdata/golden/v%d/*.hex", v))
 		files = append(files, own...)
 	}
@@ -50,7 +50,7 @@ func goldenFrames(t testing.TB, version uint64) map[string][]byte {
 // TestEveryKindRoundTripsThroughJSON also checks that every field has a name, and that Show needs no help with the
 // protocol version.
 func TestEveryKindRoundTripsThroughJSON(t *testing.T) {
-	for version := uint64(wire.Least); version <= wire.Most; version++ {
+	for _, version := range wire.Versions() {
 		for kind, frame := range goldenFrames(t, version) {
 			line := string(frametext.Show(wire.NewCodec(), frame[wire.HeadSize:]))
 			again, err := frametext.Make(wire.NewCodec().As(version), []byte(line), true)
@@ -66,18 +66,18 @@ func TestEveryKindRoundTripsThroughJSON(t *testing.T) {
 
 func TestEncodeFollowsTheProtocolVersion(t *testing.T) {
 	const (
-		hello = `{"kind":"hello","greeting":{"least":11,"most":11}}` + "\n"
-		page  = `{"kind":"page","shard":3}` + "\n" // protocol 12 adds fields to it
+		hello = `{"kind":"hello","greeting":{"least":7,"most":7,"role":"client"}}` + "\n"
+		get   = `{"kind":"get","shard":3}` + "\n" // the simple client's lacks some fields
 	)
 
 	for _, c := range []struct {
 		protocol, want uint64
 		lines          string
-	}{{0, wire.Most, page}, {11, 11, page}, {0, 11, hello + page}} {
+	}{{0, wire.Most, get}, {7, 7, get}, {0, 7, hello + get}} {
 		var out bytes.Buffer
 		err := encodeLines(encCommand{Raw: true, Protocol: c.protocol}, strings.NewReader(c.lines), &out)
 
-		want := wire.NewCodec().As(c.want).AppendFrame(nil, &wire.Message{Kind: wire.Page, Shard: 3})
+		want := wire.NewCodec().As(c.want).AppendFrame(nil, &wire.Message{Kind: wire.Get, Shard: 3})
 		if err != nil || !bytes.HasSuffix(out.Bytes(), want) {
 			t.Errorf("%+v: got %x, %v; want it to end in %x", c, out.Bytes(), err, want)
 		}

@@ -98,7 +98,7 @@ func goldenCapture(t *testing.T, version uint64) (string, []string) {
 
 func TestDissectorReadsEarlierVersions(t *testing.T) {
 	needTshark(t)
-	for version := uint64(wire.Least); version < wire.Most; version++ {
+	for _, version := range wire.Versions()[1:] {
 		path, _ := goldenCapture(t, version)
 		text := tshark(t, "-r", path, "-V")
 		if !strings.Contains(text, "name: Ada") || strings.Contains(text, "Lua Error") || strings.Contains(text, "Malformed") {

@@ -83,10 +83,6 @@ func send(g generator, p phase, op workload.Operation, turn rig.Turn) {
 	s.Intended = turn.Due.Sub(g.client.Start)
 	s.Queued = turn.Queued
 	s.Cell = cellOf(op)
-	s.Premature = p.Workload.Outdated && op.Change != (workload.Change{})
-	if s.Premature && target.IsInvalid(s.Status) {
-		s.Wrong = "" // the history must still show that it had no effect
-	}
 	g.samples <- s
 
 	if isModify && s.Status == http.StatusOK {

@@ -108,7 +108,7 @@ func NewTally(budget, width time.Duration) Tally {
 // AddSample returns the tally with a sample added. The old tally t must not be used afterwards.
 func AddSample(t Tally, s target.Sample) Tally {
 	t = addToTotals(t, s)
-	if s.Phase == workload.PhaseRun && !s.Premature {
+	if s.Phase == workload.PhaseRun {
 		t = addToTimeline(t, s)
 		t = trackOutages(t, s)
 	}

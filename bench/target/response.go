@@ -34,10 +34,6 @@ type Sample struct {
 
 	NoEffect bool // the request failed, and package client promises that it had no effect
 
-	// Premature marks a write whose protocol may not be active. It may be refused, also with 503 after an attempt that
-	// got no response, so it does not count for the budget or as an outage.
-	Premature bool
-
 	Read      workload.User   // the user in the response
 	Items     []workload.User // the first users of a list, or the user that a lookup found
 	Taken     string          // the unique field for whose value a write was refused

@@ -63,7 +63,6 @@ type Workload struct {
 	Distinct bool // share no email with the users of other seeds; a mix with OpRace implies it
 	Options  bool // races expect emails that are unique per group, and usernames that ignore case
 	Arrays   bool // races are for all four UniqueFields
-	Outdated bool // the cluster may refuse a Change, because it may not have activated the protocol for it
 }
 
 // Prepare completes a workload. If no key distribution is set, it uses that of the mix. It also precomputes the Zipf

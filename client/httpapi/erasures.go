@@ -23,15 +23,12 @@ const erasureReaders = 8
 func EraseUser(c Client, id string) error {
 	path := api.ErasuresPath + "/" + url.PathEscape(id)
 	_, err := send(c, request{method: http.MethodPut, path: path, success: http.StatusNoContent})
-	if isUnknownToGateway(err) {
-		return fmt.Errorf("the gateway's release may be too early to erase users: %w", err)
-	}
 
 	return err
 }
 
 // ReadErasures returns the erasures that follow a position in each of some shards, as one page for each shard. After an
-// error, the pages have what was read until then. A gateway of an earlier release yields no pages.
+// error, the pages have what was read until then.
 func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePage, error) {
 	shards := slices.Sorted(maps.Keys(after))
 	pages := make([]api.ErasurePage, len(shards))
@@ -58,22 +55,6 @@ func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePa
 				query.Set("after", next)
 			}
 		})
-		if i > 0 {
-			continue
-		}
-
-		// A gateway of an earlier release lacks the route, and responds with 404 or, to a token without the admin role,
-		// with 403. A token that may not read at all gets that for a count too.
-		readers.Wait()
-		err := errs[0]
-		isEarlier := isUnknownToGateway(err)
-		if StatusOf(err) == http.StatusForbidden && ProblemOf(err).Detail != "" {
-			_, err = send(c, countOnce())
-			isEarlier = !IsDenied(err)
-		}
-		if isEarlier {
-			return nil, nil
-		}
 	}
 	readers.Wait()
 
@@ -85,12 +66,6 @@ func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePa
 	}
 
 	return found, cmp.Or(errs...)
-}
-
-// isUnknownToGateway reports whether the gateway itself, and not a proxy before it, does not know a request's path.
-func isUnknownToGateway(err error) bool {
-	failed, _ := errors.AsType[failure](err)
-	return failed.noRoute && failed.problem.Detail != ""
 }
 
 // erasuresQuery returns the query for the first page of a shard's erasures that follow a position.

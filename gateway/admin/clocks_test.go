@@ -19,7 +19,7 @@ func TestWrongClocksAreNamed(t *testing.T) {
 		"the clock of this gateway is 1h0m0s ahead of the cluster's": {-h, -h, -h},
 	} {
 		var o api.Overview
-		reports := []nodeReport{{ClockOffset: clockOffset(time.Time{}, time.Now())}} // an earlier release
+		reports := []nodeReport{{ClockOffset: clockOffset(time.Time{}, time.Now())}} // no reading
 		for i, offset := range offsets {
 			name := fmt.Sprint("db-", i)
 			o.Nodes = append(o.Nodes, api.NodeOverview{Name: name, State: stateLive})

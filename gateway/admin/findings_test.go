@@ -293,7 +293,6 @@ func TestAdviceMatchesReason(t *testing.T) {
 		"upgrade the older side":          {rejected(shard.OtherVersion), 1},
 		"also needs an empty directory":   {rejected(shard.OtherRing), 1},
 		"another cluster's data":          {rejected(shard.OtherIncarnation), 1},
-		"--lease or --grace":              {rejected(shard.OtherLease), 1},
 		"stop a node that was drained":    {rejected(shard.OtherName), 1},
 		"check --name":                    {rejected(shard.OtherName), 1},
 		"a valid certificate":             {rejected(shard.OtherCertificate), 1},

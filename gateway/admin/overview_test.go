@@ -59,7 +59,7 @@ func TestBuildingIndexes(t *testing.T) {
 
 func TestOnlySettingsThatDifferAreListed(t *testing.T) {
 	slots := []shard.Slot{{Name: "db-0"}, {Name: "db-1"}, {Name: "db-2"}, {Name: "db-3"}}
-	reports := make([]nodeReport, len(slots)) // db-3 is down, or runs an earlier release
+	reports := make([]nodeReport, len(slots)) // db-3 is down
 	reports[0].Status.Settings = map[string]string{"event-retention": "24h", "witness-mb": "1", "indexes": "email"}
 	reports[1].Status.Settings = map[string]string{"event-retention": "0", "witness-mb": "1", "indexes": ""}
 	reports[2].Status.Settings = map[string]string{"event-retention": "24h", "witness-mb": "1"}

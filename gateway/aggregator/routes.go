@@ -63,7 +63,6 @@ func ask(l loop, w http.ResponseWriter, r *http.Request, q query) answer {
 		case a := <-q.reply:
 			w.Header().Set("Content-Type", "application/json")
 			w.Header().Set(api.PartitionHeader, a.position.Partition.String())
-			w.Header().Set(api.AttributesHeader, "true")
 			w.Header().Set(api.PrivateHeader, a.position.Private)
 			if a.position.Token != "" {
 				w.Header().Set(api.IncarnationHeader, a.position.Incarnation)

@@ -61,19 +61,19 @@ func TestAStampFixesTheExpiryOnTheClustersClock(t *testing.T) {
 	r.Must(428, "DELETE", "/api/user/13AE742", "", api.StampHeader, stamp)
 }
 
-func TestStampsWorkBesideTheLastRelease(t *testing.T) {
+// A gateway of v0.11.0 judges a stamp by its boot-time readings.
+func TestAStampHasReadingsOfBothKinds(t *testing.T) {
 	t.Parallel()
-	current := newRig(t, ample, ample/2)
-	old := current.downgrade(current.nodes...) // like the last release, it knows only the nodes' uptimes
+	r := newRig(t, ample, ample/2)
 
-	for from, to := range map[*rig]*rig{current: old, old: current} {
-		stamp := from.Must(200, "GET", "/livez", "", api.StampHeader, api.NoStamp).Header.Get(api.StampHeader)
-		if hasReading := shard.StampExpiry(stamp) != 0; hasReading != (from == current) {
-			t.Errorf("%s has a reading of the cluster's clock: %v", stamp, hasReading)
-		}
-		to.Must(201, "POST", "/api/user", ada, api.StampHeader, stamp)
-		to.Must(428, "DELETE", "/api/user/13AE742", "", api.StampHeader, foreignStamp(from, shard.StampLife))
-		to.Must(204, "DELETE", "/api/user/13AE742", "", api.StampHeader, foreignStamp(from, 0))
+	stamp := r.Must(200, "GET", "/livez", "", api.StampHeader, api.NoStamp).Header.Get(api.StampHeader)
+	if shard.StampExpiry(stamp) == 0 {
+		t.Errorf("%s has no reading of the cluster's clock", stamp)
+	}
+
+	now := host.Clock()
+	if age, _ := shard.StampAge(stamp, router.AppendClocks(nil, r.service.Router, now), now); age >= shard.StampLife {
+		t.Errorf("%s has no reading of a boot-time clock", stamp)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"tandem/gateway/gatewaytest/fake"
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/wire"
 	"tandem/wire/peer"
@@ -135,36 +134,5 @@ func TestAGetSurveysTheBackup(t *testing.T) {
 	})
 	if len(frames) != 2 || touched != 2 {
 		t.Errorf("after a later view: got %d attempts and %d nodes, want 2 and 2", len(frames), touched)
-	}
-}
-
-// downgrade makes some nodes speak the protocol of the last release, and returns a gateway that is connected to them.
-func (r *rig) downgrade(nodes ...*fake.Node) *rig {
-	for _, n := range nodes {
-		n.Mutex.Lock()
-		n.MaxVersion = capability.Surveys - 1
-		n.Mutex.Unlock()
-	}
-
-	other := r.another(r.service.Router.Config, r.service.Router.Members)
-	other.URL = "http://" + serveHandler(r.T, Routes(other.service), !*byLibrary)
-	for node := range r.nodes {
-		other.await(node, true)
-	}
-	return other
-}
-
-// Such a node would respond without checking the revision. Every cover has one of these two.
-func TestNoSurveyReliesOnANodeOfTheLastRelease(t *testing.T) {
-	t.Parallel()
-	r := newIndexedRig(t)
-	r.store.Fill(50)
-	r = r.downgrade(r.nodes[:2]...)
-
-	for _, path := range slices.Repeat(surveyedPaths, 6) {
-		frames, _, touched := r.queryFrames(path, nil)
-		if slices.ContainsFunc(frames, isSurveyed) || slices.ContainsFunc(frames, isOnlySurvey) || touched != 3 {
-			t.Errorf("%s: got %d nodes and %d frames, want 3 nodes and no survey", path, touched, len(frames))
-		}
 	}
 }

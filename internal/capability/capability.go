@@ -1,40 +1,13 @@
 // Package capability lists what a protocol version has added. Each constant names one behaviour, and is the first
 // version that has it, so a test reads: version >= capability.Erasures.
 //
-// A new behaviour gets a constant of its own, even if its version has one already. Once no supported version lacks it,
-// the constant is deleted with its tests, unless it changes the result of a Raft entry.
+// A cluster has the capabilities of the version that it has activated (rule R22), and a connection those of the version
+// that it has negotiated. A new behaviour gets a constant of its own, even if its version has one already. Once no
+// supported version lacks it, the constant is deleted with its tests, unless it is part of the stored format.
 package capability
 
-// Capabilities of a cluster, which has those of the version that it has activated (rule R22).
-const (
-	RememberedAuth = 12 // the cluster state records that gateways must ask for tokens
-	RemovedStores  = 12 // the cluster state records the stores that have left
-	Erasures       = 12 // a shard can have erasures
-	ConfirmedReads = 12 // no node takes a lease for proof, so no takeover waits for a promise
-	Successors     = 12 // another node can replace a witness
-	Edits          = 12 // a write can have a filter as its condition, and edits
-)
-
-// Capabilities of a connection, which has those of the version that it has negotiated. Kinds and fields are those of
-// package wire.
-const (
-	PagePositions = 12 // the position in the log that a Page reflects
-	AuthFrames    = 12 // Message.Auth
-	ErasureFrames = 12 // the operation Erase, and the kind Erasures
-	EditFrames    = 12 // Message.If, Message.Edits and shard.Entry.Edits
-
-	BriefOutcomes = 12 // shard.Brief
-
-	SuccessorFrames = 12 // Message.Named in an Ask, and Message.Base in a Position
-
-	ClusterClock = 12 // clocks and deadlines are on the cluster's clock
-	Surveys      = 12 // Message.Survey, Message.Urged, and the code Outdated
-
-	ArrayConditions = 12 // every operator of a selection looks into arrays
-)
-
-// Capabilities that every running cluster has, but that change the result of a Raft entry. They are part of the stored
-// format: nodes replay their logs from snapshots at different indexes, and must arrive at the same state.
+// Capabilities that every running cluster has, but that are part of the stored format. Most change the result of a
+// Raft entry: nodes replay their logs from snapshots at different indexes, and must arrive at the same state.
 const (
 	NonVotingLeavers   = 5  // a leaving node gives up its vote before it is removed
 	Unique             = 5  // a cluster can have unique constraints
@@ -45,4 +18,8 @@ const (
 	WitnessAsLearner   = 7  // a shard can move to its witness
 	UniqueElements     = 8  // constraints can have the option shard.Each
 	RevivedStores      = 10 // a former store can displace a lost leader
+	RememberedAuth     = 12 // the cluster state records that gateways must ask for tokens
+	RemovedStores      = 12 // the cluster state records the stores that have left
+	Successors         = 12 // another node can replace a witness
+	Erasures           = 12 // a shard can have erasures, which need data format 11
 )

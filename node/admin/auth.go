@@ -3,7 +3,6 @@ package admin
 import (
 	"fmt"
 
-	"tandem/internal/capability"
 	"tandem/shard/views"
 	"tandem/wire/textapi"
 )
@@ -22,8 +21,6 @@ func stepAuth(first, now *views.State, word string, _ bool) (_ []byte, result *t
 	required := word == textapi.TokensRequired
 
 	switch {
-	case first.Version < capability.RememberedAuth:
-		result = inactive("remembering tokens", capability.RememberedAuth)
 	case now.Auth.Revision > first.Auth.Revision && now.Auth.Required == required:
 		result = &textapi.IndexResult{Revision: now.Auth.Revision, Changed: first.Auth.Required != required}
 	}

@@ -29,9 +29,7 @@ func TestAnyConfirmationFencesEarlierViews(t *testing.T) {
 		"a restarted leader":          {true, state{Confirmed: 1, LeaseUntil: now - 1, Restarted: true}, false},
 		"the witness's expired lease": {false, state{Confirmed: 1, Witness: witness(now - 1)}, true},
 		"no lease of the witness":     {false, state{Witness: witness(0), LeaseUntil: now - 1}, false},
-		"a promise in force":          {false, state{Confirmed: 1, Witness: witness(now), FreeFrom: now + 1}, false},
-		"alone":                       {false, state{FreeFrom: now}, true},
-		"alone, but only just":        {false, state{FreeFrom: now + 1}, false},
+		"alone":                       {false, state{}, true},
 	} {
 		r := c.state
 		r.Known, r.View = true, shard.View{Epoch: 1, Backup: 1, InSync: c.inSync}

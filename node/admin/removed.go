@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 
-	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/shard/views"
@@ -27,7 +26,7 @@ func noteOldAddress(wiring *bus.Wiring, state *views.State, name, address string
 	node := shard.SlotOf(state.Topology.Slots, name)
 	old := state.Topology.Slots[node].Address
 
-	if state.Version >= capability.RemovedStores && old != address && state.Members[node] != 0 {
+	if old != address && state.Members[node] != 0 {
 		w := views.Whereabouts{Store: shard.StoreOf(state.Members[node]), Name: name, Address: old}
 		bus.Offer(wiring.Views.Entries, views.WhereaboutsEntry(w))
 	}

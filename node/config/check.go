@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// maxGrace limits --grace, because two waits last that long: a takeover, and the start of a node whose previous
-	// process ran with a longer --grace.
+	// maxGrace limits --grace, because a takeover waits that long.
 	maxGrace = 10 * time.Second
 	maxLease = maxGrace / 11 * 10 // --grace is at least 1.1 times --lease
 

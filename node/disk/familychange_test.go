@@ -110,7 +110,7 @@ func TestFirstPartCreatesTheFamily(t *testing.T) {
 	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	stored := startDisk(t, w)
 	go RunCorruptionMarks(&w.Node, w.DB, w.Marks, w.Corruption)
-	if err := store.PutLocal(w.DB, store.GraceKey, []byte("kept")); err != nil {
+	if err := store.PutLocal(w.DB, store.RetentionKey, []byte("kept")); err != nil {
 		t.Fatal(err)
 	}
 
@@ -119,7 +119,7 @@ func TestFirstPartCreatesTheFamily(t *testing.T) {
 		t.Fatalf("got %q", got)
 	}
 
-	local, err := store.GetLocal(w.DB, store.GraceKey)
+	local, err := store.GetLocal(w.DB, store.RetentionKey)
 	if string(local) != "kept" || !slices.Equal(store.Shards(w.DB), []int{4, 5}) || !hasWrite(t, w.DB, 4, 1) {
 		t.Errorf("got local key %q, error %v, shards %v; want the write in a new family", local, err, store.Shards(w.DB))
 	}

@@ -15,7 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/internal/proc"
 	"tandem/node/bus"
@@ -151,25 +150,6 @@ func TestResponsesMoveTheClockOnlyForward(t *testing.T) {
 		readFrames(t, w, codec, codec.AppendFrame(frames, &wire.Message{Kind: kind, Clock: shard.ClockOrigin}))
 		if got := bus.ClusterClock(&w.Node); got < later {
 			t.Errorf("kind %d: the clock is %d ns behind the peer's", kind, later-got)
-		}
-	}
-}
-
-// Rule R118: the converted deadline must not be later than the original one.
-func TestDeadlinesAreConvertedOnlyForTheLastRelease(t *testing.T) {
-	const peerClock = 5000
-
-	for version, converts := range map[uint64]bool{capability.ClusterClock - 1: true, capability.ClusterClock: false} {
-		w, codec := nodetest.Unopened(0), wire.NewCodec().As(version)
-		before := bus.ClusterClock(&w.Node)
-		link := readFrames(t, w, codec, codec.AppendFrame(nil, &wire.Message{Kind: wire.Pong, Clock: peerClock}))
-
-		least, most := peerClock-bus.ClusterClock(&w.Node), peerClock-before
-		if !converts {
-			least, most = 0, 0
-		}
-		if got := (<-link.RelayEvents).Offset; got < least || got > most {
-			t.Errorf("version %d: got the offset %d, want %d to %d", version, got, least, most)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func TestRelayForwardsRequest(t *testing.T) {
 	if m := nextResponse(t, conn); m.Kind != wire.Error || m.Code != wire.NotLeader || m.ID != 77 || len(link.Out) != 0 {
 		t.Fatalf("without a connection: got %+v, want NotLeader for request 77", m)
 	}
-	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1, Offset: 5000}
+	link.RelayEvents <- bus.RelayEvent{Kind: bus.StreamUp, Stream: 1}
 	link.Relays <- bus.Relay{Stream: 1, Epoch: 8, Request: request}
 	sent := (<-link.Out)[0]
 	m := sent.Message
@@ -57,9 +57,9 @@ func TestRelayForwardsRequest(t *testing.T) {
 		t.Errorf("relayed frame: got the epoch %d, want 8", m.Record.Epoch)
 	}
 	if sent.Stream != 1 || m.Kind != wire.Write || m.ID == 0 || m.Shard != 3 || m.Earliest != 900 ||
-		m.Deadline != 6000 || m.Request != request.Change.Request ||
+		m.Deadline != 1000 || m.Request != request.Change.Request ||
 		!reflect.DeepEqual(peer.ChangeOf(m), request.Change) {
-		t.Fatalf("relayed frame: got %+v, want the same write with deadline 6000", sent)
+		t.Fatalf("relayed frame: got %+v, want the same write with deadline 1000", sent)
 	}
 	// This response matches no request.
 	link.RelayEvents <- bus.RelayEvent{Kind: bus.ResponseReceived,
@@ -131,7 +131,7 @@ func TestRelayExpiresWrites(t *testing.T) {
 		Caller: &bus.Caller{Conn: conn, ID: 6, ReceivedAt: 0}, Deadline: bus.ClusterClock(&wiring.Node) - 1}}
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 7, ReceivedAt: 0}}}
-	link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: 1, Offset: 1}
+	link.RelayEvents <- bus.RelayEvent{Kind: bus.PongReceived, Stream: 1}
 	if m := nextResponse(t, conn); m.Code != wire.AnswerLost || m.ID != 6 {
 		t.Errorf("got %+v, want AnswerLost for the overdue request 6", m)
 	}
@@ -141,7 +141,7 @@ func TestRelayExpiresWrites(t *testing.T) {
 			t.Errorf("got %+v, want AnswerLost for request 5 or 7", m)
 		}
 	}
-	link.RelayEvents <- bus.RelayEvent{Kind: bus.ClockSampled, Stream: 1, Offset: 1}
+	link.RelayEvents <- bus.RelayEvent{Kind: bus.PongReceived, Stream: 1}
 	link.Relays <- bus.Relay{Stream: 1,
 		Request: &replica.Event{Kind: replica.GetAsked, Caller: &bus.Caller{Conn: conn, ID: 8, ReceivedAt: 0}}}
 	if m := nextResponse(t, conn); m.Code != wire.NotLeader || m.ID != 8 {

@@ -8,7 +8,6 @@ import (
 	"net"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
@@ -229,7 +228,7 @@ func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greetin
 	process <- bus.PeerProcess{Member: member, Start: views.Start(hello.Start), Participates: true}
 
 	var clockBase int64
-	if codec.Version() < capability.ClusterClock {
+	if codec.Version() == wire.SimpleVersion {
 		clockBase = node.Ahead.Load()
 	}
 

@@ -15,7 +15,7 @@ import (
 
 func TestPrivateKeysTravelAheadOfUsers(t *testing.T) {
 	want := []wire.Kind{wire.Welcome, wire.Private, wire.Private, wire.Outcome}
-	for version := uint64(wire.Least); version <= wire.Most; version++ {
+	for _, version := range wire.Versions() {
 		private := new(atomic.Pointer[shard.Private])
 		private.Store(&shard.Private{Revision: 1})
 		node := &bus.Node{Private: bus.ReadOnly(private), Ahead: nodetest.Unopened(0).Ahead}

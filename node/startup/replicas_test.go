@@ -80,12 +80,12 @@ func TestRequestIDsSurviveARebootAndAnUpgrade(t *testing.T) {
 		stamp int64
 		want  bool
 	}{
-		"stored at the last save":           {saved, true},
-		"stored long after the last save":   {saved + hour, true},
-		"expired before the last save":      {saved - shard.RememberFor, false},
-		"the last release's":                {host.Clock(), true},
-		"the last release's, expired":       {host.Clock() - shard.RememberFor, false},
-		"the last release's, before a boot": {host.Clock() + hour, false},
+		"stored at the last save":         {saved, true},
+		"stored long after the last save": {saved + hour, true},
+		"expired before the last save":    {saved - shard.RememberFor, false},
+		"protocol 11's":                   {host.Clock(), true},
+		"protocol 11's, expired":          {host.Clock() - shard.RememberFor, false},
+		"protocol 11's, before a boot":    {host.Clock() + hour, false},
 	} {
 		w := nodetest.Unopened(0) // a new one, because a stamp can move the clock
 		w.Config.Data = data

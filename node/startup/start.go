@@ -1,14 +1,12 @@
 package startup
 
 import (
-	"encoding/binary"
 	"time"
 
 	"tandem/internal/host"
 	"tandem/node/bus"
 	"tandem/node/store"
 	"tandem/shard"
-	"tandem/shard/lease"
 )
 
 // recordStart increments and saves the store's start number, which identifies this run of the process.
@@ -39,30 +37,4 @@ func mayBeRetried(wiring *bus.Wiring, stamp int64) bool {
 	bus.HearClock(wiring.Cluster.Ahead, stamp)
 
 	return stamp > bus.ClusterClock(&wiring.Node)-shard.RememberFor
-}
-
-// awaitPreviousGrace waits for the promises of the previous process to end, if it ran with a longer --grace. It then
-// saves the current --grace.
-func awaitPreviousGrace(node *bus.Node, db store.DB) error {
-	value, err := store.GetLocal(db, store.GraceKey)
-	if err != nil {
-		return err
-	}
-
-	var previous int64
-	if len(value) == 8 {
-		previous = int64(binary.BigEndian.Uint64(value))
-	}
-
-	grace := int64(node.Config.Grace)
-	if wait := time.Duration(lease.WaitOut(node.State.Load().Version, previous, grace)); wait > 0 {
-		node.Log.Warn("waiting for leases granted under a longer --grace to expire", "wait", wait,
-			"grace", node.Config.Grace)
-		time.Sleep(wait)
-	}
-
-	if previous == grace {
-		return nil
-	}
-	return store.PutLocal(db, store.GraceKey, binary.BigEndian.AppendUint64(nil, uint64(grace)))
 }

@@ -9,11 +9,6 @@ import (
 // Local keys describe the store itself and are not replicated. They are in the default column family and bypass the
 // WAL, so every change is flushed immediately.
 
-// GraceKey is the local key that stores the --grace setting of the last process that ran on the store. The leases that
-// it granted may last that long, and the next process must wait for them to expire. The value is in ns and takes 8
-// bytes.
-const GraceKey = "grace"
-
 // RetentionKey is the local key that stores the event retention for a start without its flags: the time in ns, then the
 // size limit in bytes, each in 8 bytes.
 const RetentionKey = "retention"

@@ -44,8 +44,7 @@ func searchShard(db store.DB, stored store.Copy, limit uint64, until int64, raw 
 		if raw {
 			scan = store.WithWiped(scan)
 		}
-		hits, err = SearchPage(scan, cursor, &search.Query{Terms: []search.Term{{Op: search.Contains, Value: `"love"`, Then: 1}}},
-			shard.NewestVersion, until)
+		hits, err = SearchPage(scan, cursor, &search.Query{Terms: []search.Term{{Op: search.Contains, Value: `"love"`, Then: 1}}}, until)
 		store.CloseScan(scanned.Scan)
 
 		for _, user := range hits.Records {
@@ -102,7 +101,7 @@ func TestSearchComparesIDs(t *testing.T) {
 		{Order: "id", Above: rank("id", ids[3]), Below: rank("id", ids[5])},
 		{Order: "group", Above: rank("group", ids[3]), Below: rank("group", ids[5])},
 	} {
-		hits, err := SearchPage(scanned.Scan, cursor, &q, shard.NewestVersion, math.MaxInt64)
+		hits, err := SearchPage(scanned.Scan, cursor, &q, math.MaxInt64)
 		if err != nil || len(hits.Records) != 1 || hits.Records[0].ID != ids[4] {
 			t.Errorf("order %q: got %.20v and error %v, want %s", q.Order, hits.Records, err, ids[4])
 		}

@@ -85,7 +85,7 @@ func TestRemovingALearnerDoesNotDelayATakeover(t *testing.T) {
 
 	_, out := stepAll(p, ticksOf(1105*ms, 1125*ms)...)
 	if n, _ := countEffects(out, Propose); n != 1 {
-		t.Errorf("a grace period after the last promise: got %+v, want a takeover", out)
+		t.Errorf("a grace period after the last grant: got %+v, want a takeover", out)
 	}
 }
 

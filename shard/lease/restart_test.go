@@ -49,7 +49,7 @@ func TestRestartedBackupWaitsForLeadersPosition(t *testing.T) {
 		pingEvery = 10 * ms // also how late a takeover may be
 		reportsAt = 700 * ms
 	)
-	promiseEnds := learnsAt + DefaultTiming().Grace
+	graceEnds := learnsAt + DefaultTiming().Grace
 	stopsWaiting := learnsAt + DefaultTiming().FreshFor
 
 	for _, c := range []struct {
@@ -67,8 +67,8 @@ func TestRestartedBackupWaitsForLeadersPosition(t *testing.T) {
 		{name: "behind in epoch", report: report(1, shard.Position{Epoch: 2, LSN: 9}), behind: true},
 		{name: "the report is for another view", report: report(2, logEnd), due: stopsWaiting},
 		{name: "the leader never reports", due: stopsWaiting},
-		{name: "the leader is down", leaderDown: true, due: promiseEnds},
-		{name: "the logs were already compared", compared: true, due: promiseEnds},
+		{name: "the leader is down", leaderDown: true, due: graceEnds},
+		{name: "the logs were already compared", compared: true, due: graceEnds},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := restartedSession(1, logEnd)

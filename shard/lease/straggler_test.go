@@ -295,7 +295,6 @@ func TestNewViewDoesNotDelayTheDropOfASuspendedBackup(t *testing.T) {
 	w.pings[1].Unhealthy, w.trips[1] = true, 10_000*ms
 	w.run(60)
 	w.learn(shard.View{Epoch: 2, Backup: 1, InSync: true})
-	w.sessions[1].Version = shard.NewestVersion
 
 	if w.run(70); !proposesDrop(&w.sessions[1].Shares[0]) {
 		t.Errorf("got %+v, want the backup dropped", w.sessions[1].Shares[0])

@@ -75,7 +75,7 @@ func TestTicksAreFrequentWhenSomethingCouldBecomeDue(t *testing.T) {
 	}
 }
 
-// Requests wait for a backup that is being readmitted, and it was promised nothing (rule R7).
+// Requests wait for a backup that is being readmitted (rule R7).
 func TestSuspendedBackupIsNotAwaitedForItsReadmission(t *testing.T) {
 	p := sessionAt(0, alone, 1000*ms)
 	p, _ = stepAll(p, Event{Kind: PongReceived, Store: 7, At: 1000 * ms, Claims: claimsIn(2), Now: 1001 * ms},

@@ -188,28 +188,3 @@ func TestTheSizeIsCheckedAfterTheMerge(t *testing.T) {
 		}
 	}
 }
-
-// Unsupported is final for the client, so a replica that may merely lag behind the cluster does not say it (rule R66).
-func TestAWriteIsRefusedUntilItsProtocolIsActive(t *testing.T) {
-	backup, _ := drive(replicaAt(1, inSync, 1000), Event{Kind: StreamUp, Stream: 1})
-
-	e := asked(1, shard.Change{Op: shard.EraseUser}, shard.Record{})
-	for name, c := range map[string]struct {
-		replica State
-		want    shard.Refusal
-	}{
-		"leader":         {replicaAt(0, inSync, 1000), shard.Unsupported},
-		"backup":         {backup, shard.Unsupported},
-		"without a view": {New(Config{}, 0), shard.Unavailable},
-	} {
-		_, effects := drive(c.replica, e)
-		if count(effects, Answer) != 1 || count(effects, Relay) != 0 || effects[0].Reply.Refusal != c.want {
-			t.Errorf("%s: got %+v, want only the refusal %d", name, effects, c.want)
-		}
-	}
-
-	e.Features = FeaturesOf(shard.NewestVersion)
-	if _, effects := drive(backup, e); count(effects, Relay) != 1 {
-		t.Errorf("after the activation: got %+v, want it relayed", effects)
-	}
-}

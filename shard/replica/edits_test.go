@@ -16,7 +16,6 @@ func spend(request byte, amount int, stored shard.Record) Event {
 	e := asked(request, shard.Change{Op: shard.Update,
 		If:    []shard.Term{{Field: `"credits"`, Op: search.Greater | search.Equal, Value: "5", Then: 1}},
 		Edits: []shard.Edit{{Op: shard.Increment, Path: `"credits"`, Value: fmt.Sprint(-amount)}}}, stored)
-	e.Features = FeaturesOf(shard.NewestVersion)
 
 	return e
 }

@@ -8,7 +8,6 @@ import (
 
 func erase(stored shard.Record) Event {
 	e := asked(0, shard.Change{Op: shard.EraseUser}, stored)
-	e.Features.Erasures = true
 	return e
 }
 
@@ -36,14 +35,5 @@ func TestAnErasureFollowsEveryVersion(t *testing.T) {
 		if got.Result != c.want || got.Record.ID != want.ID || got.Record.Name != want.Name {
 			t.Errorf("%s: got %+v, want the result %d and %+v", name, got, c.want, want)
 		}
-	}
-}
-
-func TestAnErasureWaitsForItsProtocolVersion(t *testing.T) {
-	early := erase(shard.Record{})
-	early.Features.Erasures = false
-
-	if _, replies := commit(early); replies[0].Refusal != shard.Unsupported {
-		t.Errorf("got %+v, want it unsupported", replies[0])
 	}
 }

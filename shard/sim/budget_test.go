@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -40,9 +41,9 @@ func (w *simWorld) checkUnanswered(op, last *simOp) {
 		// A real gateway accepts a rejection once all attempts have a response (rule R20). The simulated one waits
 		// until their deadlines have passed, and on a disk that stays slow it has to do so repeatedly.
 		w.exempt(lateRejection)
-	case last.drained && op.invoked < w.injectedAt: // it had waited for a cutover when the fault began (rule R32)
+	case last.drained && op.invoked < cmp.Or(w.triggeredAt, w.injectedAt):
+		// It had waited for a cutover when the fault began (rule R32).
 		w.exempt(lateInCutover)
-		w.countRare(requestAfterTrigger, w.triggeredAt > 0 && op.invoked >= w.triggeredAt)
 	case last.invoked < w.cutoverAt[last.shard], waitedForCutoverToo(steps):
 		w.exempt(lateInCutover)
 	case slices.ContainsFunc(steps, func(s *simOp) bool { return s.uninformed }):
@@ -92,8 +93,8 @@ func (w *simWorld) hasSlowDisk(s int) bool {
 	return w.nodes[first].slowed || w.nodes[second].slowed
 }
 
-// hasStalledDisk reports whether the fault stall has struck a replica of shard s. Its takeover waits for --slow-disk
-// and then for a promise, which leaves enough of the latency budget for one step, but not for several.
+// hasStalledDisk reports whether the fault stall has struck a replica of shard s. Its takeover waits for --slow-disk,
+// which leaves enough of the latency budget for one step, but not for several.
 func (w *simWorld) hasStalledDisk(s int) bool {
 	first, second := w.pairOf(s)
 	return w.nodes[first].stalled || w.nodes[second].stalled

@@ -119,7 +119,7 @@ func planClocks(o options, seed uint64, p plan) plan {
 	}
 
 	p.clocks = clockPlan{every: drawOne(rng, 100*ms, 400*ms), outsleeps: rng.IntN(12) == 0}
-	p.clocks.longLease = rng.IntN(2) == 0 && !o.has(upgrade)
+	p.clocks.longLease = rng.IntN(2) == 0
 	if isLong {
 		p.clocks.every = 3000 * ms
 	}
@@ -137,9 +137,6 @@ func (w *simWorld) drawUptime() int64 {
 	return 1000*ms + w.clocks.Int64N(1<<bits)
 }
 
-// trustsLeases reports whether the cluster may have a node of the last release, which needs sane clocks.
-func (w *simWorld) trustsLeases() bool { return w.options.has(upgrade) && !w.raised }
-
 // disturbClocks injects some faults of clocks, one after another, unless healClocks ends that.
 func (w *simWorld) disturbClocks(left int) {
 	if w.plan.clocks.every == 0 || left == 0 {
@@ -147,7 +144,7 @@ func (w *simWorld) disturbClocks(left int) {
 	}
 
 	w.after(1+w.clocks.Int64N(w.plan.clocks.every), func() {
-		if !w.clocksHealed && !w.loadEnded && !w.trustsLeases() && !w.atFaultLimit() {
+		if !w.clocksHealed && !w.loadEnded && !w.atFaultLimit() {
 			w.injectClockFault(drawOne(w.clocks, clockFaults...))
 			left--
 		}
@@ -205,7 +202,7 @@ func (w *simWorld) leap(c *simClock, by int64) {
 // pauseMachine pauses a node as a hypervisor does, which stops its clock too.
 func (w *simWorld) pauseMachine(n *simNode, lasts int64) {
 	w.pause(n, lasts)
-	if n.up && !w.trustsLeases() {
+	if n.up {
 		n.clock.change(w.now, 0, 0)
 		n.stands = true
 	}
@@ -221,7 +218,7 @@ func (w *simWorld) restartClock(n *simNode) {
 
 // outsleepWindows ends the load, and pauses a node and a gateway until the others have forgotten all request ids.
 func (w *simWorld) outsleepWindows() {
-	if !w.plan.clocks.outsleeps || w.trustsLeases() || w.atFaultLimit() {
+	if !w.plan.clocks.outsleeps || w.atFaultLimit() {
 		return
 	}
 

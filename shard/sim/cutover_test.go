@@ -3,7 +3,6 @@ package sim
 import (
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/lag"
 	"tandem/shard/lease"
@@ -68,7 +67,6 @@ func (w *simWorld) serves(n *simNode, s int) bool {
 }
 
 // servedAt returns the latest virtual time of which a replica may reveal what it has read, or 0 for none (rule R4).
-// For a node of the last release, that is the present while it has a lease.
 func (w *simWorld) servedAt(n *simNode, s int) int64 {
 	r := n.replicas[s]
 
@@ -76,8 +74,6 @@ func (w *simWorld) servedAt(n *simNode, s int) int64 {
 	case !n.up || !replica.HasRole(r) || replica.NotServing(r, 0, w.clock(n)) != "":
 		return 0
 	case shard.Alone(r.View) && !r.Repair.AckRequired:
-		return w.now
-	case w.trustsLeases() && n.maxVersion < capability.ConfirmedReads && w.serves(n, s):
 		return w.now
 	}
 
@@ -128,7 +124,7 @@ func (w *simWorld) checkCutover(m *simMove) {
 // checkReplicaStep checks a replica's step against the moves in progress.
 func (w *simWorld) checkReplicaStep(n *simNode, before, r *replica.State, out []replica.Effect) {
 	if before.Known && !before.Restarted && r.Restarted && !replica.IsDoubtful(r) { // a doubtful one has restarted
-		w.fail("R36: node %d considers itself a restarted leader of shard %d, but has not restarted", n.number, r.Shard)
+		w.fail("R8: node %d considers itself a restarted leader of shard %d, but has not restarted", n.number, r.Shard)
 	}
 	if r.Learner != nil && w.moveIn(r.Shard, r.View.Epoch) == nil {
 		w.fail("R34: node %d fills a learner of shard %d in epoch %d, which has none", n.number, r.Shard, r.View.Epoch)

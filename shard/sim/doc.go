@@ -17,8 +17,9 @@
 // moments, such as a barrier or a snapshot. One in 32 begins with a disaster and an operator's accept-loss, discard or
 // recover; the checks then forget the writes that the command gave up. TCP is not simulated.
 //
-// With the option upgrade, the nodes begin with the last release's protocol (upgrade_test.go). Without it, some runs
-// with many faults begin with the migration of an older cluster, half of them without one node (migration_test.go).
+// With the option upgrade, the nodes begin with the last release's protocol, and are upgraded to the next
+// (upgrade_test.go). Without it, some runs with many faults begin with the migration of an older cluster, half of them
+// without one node (migration_test.go).
 //
 // A quarter of the runs with many faults also have a noisy neighbour, whose delays exceed a lease (noise_test.go).
 //
@@ -43,9 +44,6 @@
 // No check of safety allows for any of that. Those of latency and liveness do, until the faults end. A script that
 // waits in vain meanwhile skips to its end, where all checks apply.
 //
-// A node of the last release trusts its leases, and the checks treat it so. With the option upgrade, clocks therefore
-// only drift until the newest protocol is active. Such a node still runs the current code, with the cluster's clock.
-//
 // # Checks
 //
 //   - Each user's history is linearizable, and every count and page matches a state no older than any earlier response.
@@ -64,9 +62,9 @@
 //     request.
 //   - A copy or a suffix is erased only if, after that became due, its shard was served from two replicas that contain
 //     it. A node is removed only if every shard was served after it was drained, and with a copy only if it is silent.
-//   - Promises to the last release outlive a move, streams only advance, repairs come before moves, and no takeover is
-//     delayed or backup dropped needlessly. rules_test.go checks such rules directly, because clients would hardly see
-//     a violation. A reset connection changes no leader.
+//   - Streams only advance, repairs come before moves, and no takeover is delayed or backup dropped needlessly.
+//     rules_test.go checks such rules directly, because clients would hardly see a violation. A reset connection
+//     changes no leader.
 //   - No node publishes a cluster state whose version is too old for it. A majority suffices to raise that version.
 //   - After healing, the replicas are equal, the preferred leaders lead, and nothing is waiting. Every constraint is
 //     verified or dropped, and every free value can be taken.

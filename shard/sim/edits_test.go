@@ -14,9 +14,6 @@ import (
 // drawEdits gives most updates edits, and some updates and deletes a filter (rule R122). The balance stays near the
 // filter's bound, and is sometimes a text.
 func (w *simWorld) drawEdits(c *shard.Change) {
-	if w.plan.upgrades || w.plan.migratesFrom > 0 { // see askTooEarly
-		return
-	}
 	if c.Op != shard.Replace && c.Op != shard.Create && w.chance(35) {
 		c.If = []shard.Term{{Field: `"credits"`, Op: search.Greater, Value: fmt.Sprint(w.rng.IntN(3) - 1), Then: 1}}
 	}

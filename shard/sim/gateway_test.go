@@ -4,7 +4,6 @@ import (
 	"math/bits"
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/views"
 )
@@ -151,8 +150,7 @@ func (w *simWorld) survey(t *simAttempt) {
 	case op.attempts == 1 && v.InSync && v.Leader == t.node && g.number >= 0:
 		asked, t.epoch = 1<<v.Backup, v.Epoch
 	}
-	isOld := func(n *simNode) bool { return (asked|1<<t.node)>>n.number&1 == 1 && n.maxVersion < capability.Surveys }
-	if asked == 0 || slices.ContainsFunc(w.nodes, isOld) {
+	if asked == 0 {
 		return
 	}
 

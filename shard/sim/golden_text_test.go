@@ -97,9 +97,9 @@ func splitWords(name string) string {
 // a reader. timeFields are those that hold a time on a node's clock.
 var (
 	hiddenFields = strings.Fields("Kind Now Shard Caller Stream Store Lease At About Wall Began Current Exists Version " +
-		"Data To History Records Deadline Text Ages Node Fit Others Prompt LeastDelay Features Room Stores Tenure Wrote AsideKind Tally " +
+		"Data To History Records Deadline Text Ages Node Fit Others Prompt LeastDelay Room Stores Tenure Wrote AsideKind Tally " +
 		"Ahead Earliest PingedAt")
-	timeFields = strings.Fields("Until FreeFrom")
+	timeFields = strings.Fields("Until")
 )
 
 // describe formats an event or an effect as its kind and its non-zero fields. clock converts a time on the node's clock

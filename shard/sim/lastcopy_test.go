@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/internal/slow"
+	slowtest "tandem/internal/slow"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/views"
@@ -260,7 +260,7 @@ func (w *simWorld) stopAtLastMove() {
 
 // A script that a change of the protocol has led astray would pass without testing anything.
 func TestLastCopyScriptsReachTheirSituations(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slowtest.Test(t, "it runs many scripts")
 	for script, counter := range map[activity]string{
 		resumesBesideCorrupt: formerCopyLeads,
 		resumesAfterSalvage:  formerSetAside,

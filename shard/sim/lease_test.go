@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"tandem/shard"
 	"tandem/shard/lease"
 )
 
@@ -18,28 +17,9 @@ func (w *simWorld) drawTiming(n *simNode) lease.Timing {
 	if w.plan.unequal && !n.shortens && w.times.IntN(3) > 0 {
 		limit := []int64{300, 900}[w.times.IntN(2)]
 		t.Lease = (40 + w.times.Int64N(limit)) * ms
-		t.Grace = t.Lease + t.Lease/shard.Drift + w.times.Int64N(100)*ms
+		t.Grace = t.Lease + t.Lease/10 + w.times.Int64N(100)*ms
 	}
 	return t
-}
-
-// waitsOut draws the lease times for a process that is about to start. If the store's previous process had a longer
-// grace period, it postpones the start and returns true.
-func (w *simWorld) waitsOut(n *simNode) bool {
-	n.timing = w.drawTiming(n)
-	wait, process := lease.WaitOut(n.service.State.Version, n.disk.grace, n.timing.Grace), n.process
-	if wait == 0 {
-		n.disk.grace, n.shortens = n.timing.Grace, false
-		return false
-	}
-	w.counters["lease times: a start waits for the previous, longer grace period"]++
-	w.after(int64(float64(wait)/n.clock.drift), func() {
-		if !n.up && n.process == process {
-			n.disk.grace = 0 // the previous grace period has ended
-			w.boot(n.number)
-		}
-	})
-	return true
 }
 
 // partitionLongLease tests unequal lease times. It picks nodes a and n such that a's lease time exceeds n's grace
@@ -69,15 +49,4 @@ func (w *simWorld) partitionLongLease() {
 		n.shortens = true
 		w.kill(n, 1+w.times.Int64N(20*ms))
 	}
-}
-
-// timingsCompatible reports whether the handshake accepts the lease times of two nodes as compatible.
-func (w *simWorld) timingsCompatible(n, p *simNode) bool {
-	handshake := func(n *simNode) shard.Greeting {
-		return shard.Greeting{Role: shard.RoleNode, Name: string(rune('a' + n.number)), Names: []string{"a", "b", "c", "d",
-			"e", "f", "g", "h", "i"},
-			Most: n.maxVersion, Lease: n.timing.Lease, Grace: n.timing.Grace}
-	}
-	mismatch, _ := shard.Fits(handshake(n), handshake(p), "")
-	return mismatch == ""
 }

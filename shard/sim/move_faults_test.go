@@ -25,7 +25,7 @@ var aimedFaults = []fault{shortCrash, killAll, wipe, isolate, cutPair, breakLink
 // goneAfter is views.Timing.Gone and Stalled in runs that change their nodes.
 const goneAfter = 300 * ms
 
-// dropUnheardBackup makes the planner replace a leaving backup that still has a lease (rules R36, R37). The backup does
+// dropUnheardBackup makes the planner replace a leaving backup that still has a lease (rule R37). The backup does
 // not learn of its replacement, because it is cut off from the Raft leader. observer is any node that knows that
 // leader.
 func (w *simWorld) dropUnheardBackup(observer *simNode) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"tandem/internal/slow"
+	slowtest "tandem/internal/slow"
 )
 
 // planted is a deliberate bug. testdata/planted/README.md describes its file.
@@ -103,7 +103,7 @@ func plant(t *testing.T, bug planted) map[string]string {
 }
 
 func TestPlantedBugsApply(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slowtest.Test(t, "it type-checks each planted bug")
 	bugs := readBugs(t)
 	checker := newTypeChecker(t, bugs)
 	for _, bug := range bugs {

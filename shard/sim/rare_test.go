@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"tandem/internal/slow"
+	slowtest "tandem/internal/slow"
 	"tandem/shard"
 	"tandem/shard/replica"
 	"tandem/shard/views"
@@ -26,7 +26,6 @@ const (
 	emptySuffixReturns   rare = "a corrupt WAL brings an empty suffix back"
 	strandedWithoutViews rare = "a node that may not join knows no views"
 	jobOutlastsLoad      rare = "a node's job outlasts the load of a run with consumers"
-	requestAfterTrigger  rare = "a request meets a cutover between a trigger and its fault, and is late"
 	corruptAsFormerGoes  rare = "both new replicas become corrupt as the former one goes"
 	nearlyFullBlocker    rare = "a node is nearly full after a healing, and blocks an operation"
 	fullBlocker          rare = "a node is full after a healing, and blocks an operation"
@@ -46,8 +45,7 @@ var rareRuns = map[rare]run{
 	lossOnAddedNode:      {options: withRecovery, seed: 117093590311692286},
 	emptySuffixReturns:   {options: product, seed: 35586},
 	strandedWithoutViews: {options: noWitness, seed: 189151184349561068},
-	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 85570234578658466},
-	requestAfterTrigger:  {options: withResize | upgrade, seed: 135107988821143197},
+	jobOutlastsLoad:      {options: withFeed | withIndex | withAttributes | withUnique, seed: 198160225262920866},
 	corruptAsFormerGoes:  {options: lastCopy, seed: 499},
 	nearlyFullBlocker:    {options: withHealing, seed: 153124263358814344},
 	fullBlocker:          {options: withHealing, seed: 158684},
@@ -61,7 +59,7 @@ var rareRuns = map[rare]run{
 // TestSimRareSituations requires that each recorded run passes, and still reaches its situation. A change of the
 // protocol alters the runs. With -sim.rare, the test then looks for new seeds among the variants of the recorded ones.
 func TestSimRareSituations(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slowtest.Test(t, "it runs a seed for each situation")
 	for situation, recorded := range rareRuns {
 		t.Run(string(situation), func(t *testing.T) {
 			if reaches(t, recorded, situation) {

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"tandem/internal/slow"
+	slowtest "tandem/internal/slow"
 	"tandem/shard"
 )
 
@@ -52,7 +52,7 @@ func (w *simWorld) checkRepeats() (same, others int) {
 // TestSimRepeats checks that, under any fault, a write repeated long after its response gets the same response, and
 // that no other write can use its request id (rule R18).
 func TestSimRepeats(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slowtest.Test(t, "it runs many seeds")
 	same, others := 0, 0
 	for seed := range uint64(60) {
 		w := newSim(run{[]options{product, withAttributes, withEdits}[seed/2%3], seed}, nil, -1)

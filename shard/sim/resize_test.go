@@ -323,7 +323,7 @@ func (w *simWorld) learnTopology(n *simNode, b views.State) {
 		lease.Assign(n.sessions, n.number, b.Views, &b.Topology, w.clock(n))
 		for peer := range w.nodes {
 			w.stepSession(n, peer, &lease.Event{Kind: lease.ViewsLearnt, Views: b.Views, Topology: b.Topology,
-				Version: b.Version, Store: memberOf(&b, peer)})
+				Store: memberOf(&b, peer)})
 		}
 	})
 }

@@ -12,29 +12,10 @@ import (
 // This file checks rules directly whose violation the clients would hardly see: it only costs time, or another rule
 // prevents the harm.
 
-// simGrant is the latest lease of a shard that a process has granted.
-type simGrant struct {
-	to      *simNode
-	process int   // of that node
-	at      int64 // on the grantor's clock
-}
-
 // checkSessionRules checks an effect of the lease session p, which the event e has caused.
 func (w *simWorld) checkSessionRules(n *simNode, p *lease.Session, e *lease.Event, fx *lease.Effect) {
-	peer := w.nodes[p.Peer]
-	if fx.Kind == lease.SendPong && e.Store == peer.member && e.Start == 2*int64(peer.start.Number) {
-		for _, c := range fx.Claims {
-			n.promises[c.Shard] = simGrant{to: peer, process: peer.process, at: e.Now}
-		}
-	}
-
 	switch s := shareIn(p, fx.Shard); {
 	case fx.Kind == lease.TellView:
-		last := n.promises[fx.Shard]
-		binds := last.to != nil && last.to.process == last.process && !last.to.leaving // a restart or a goodbye ends it
-		if binds && w.trustsLeases() && fx.FreeFrom < last.at+p.Timing.Grace {
-			w.fail("R36: node %d forgets its promise to node %d for shard %d", n.number, last.to.number, fx.Shard)
-		}
 		if !fx.Learning && shard.LearnerOf(&e.Topology, fx.Shard) == n.number {
 			w.fail("R38: node %d learns shard %d, but tells its replica that it has no role", n.number, fx.Shard)
 		}
@@ -76,10 +57,6 @@ func (w *simWorld) checkWitnessAsked(n *simNode, p *lease.Session, e *lease.Even
 
 // checkReplicaRules checks a replica's step.
 func (w *simWorld) checkReplicaRules(n *simNode, e *replica.Event, before, r *replica.State, out []replica.Effect) {
-	if r.Repair.AckRequired && !before.Repair.AckRequired && e.Now < r.FreeFrom {
-		w.fail("R36: node %d sets the barrier of shard %d before its promises have ended", n.number, r.Shard)
-	}
-
 	if r.Confirmed > max(before.Confirmed, e.PingedAt) {
 		w.fail("R4: node %d takes shard %d for confirmed after its ping was sent", n.number, r.Shard)
 	}

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"tandem/internal/slow"
+	slowtest "tandem/internal/slow"
 	"tandem/shard"
 )
 
@@ -48,8 +48,7 @@ func TestSimIndexes(t *testing.T) {
 
 func TestSimUpgrades(t *testing.T) {
 	runModes(t, map[options]uint64{upgrade: 8, upgrade | static: 16}).require(t, "versions: ",
-		"the newest version is active", "a binary is too old to start", "a running binary is too old and stops",
-		"an erasure is refused before its activation")
+		"the newest version is active", "a binary is too old to start", "a running binary is too old and stops")
 }
 
 func TestSimMigrations(t *testing.T) {
@@ -71,7 +70,7 @@ func TestSimAttributes(t *testing.T) {
 }
 
 func TestSimUnique(t *testing.T) {
-	slow.Test(t, "it takes seconds of CPU time")
+	slowtest.Test(t, "it runs many seeds")
 	report := runModes(t, map[options]uint64{withUnique: 12, withUnique | withResize: 2, withUnique | withFeed: 2,
 		withUnique | withIndex: 2})
 	report.require(t, "unique: ", "a value is taken", "a value is not a string", "a stale reservation is taken over",

@@ -6,13 +6,15 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"tandem/internal/capability"
 	"tandem/shard"
-	"tandem/shard/replica"
 	"tandem/shard/views"
 )
 
-// entryRenew is an entry kind of the newest protocol version that exists only in the simulator. It increments a shard's
+// nextVersion is the protocol version to which the option upgrade leads. It is fictional until this build has a version
+// that the last release lacks.
+const nextVersion = shard.OldestVersion + 1
+
+// entryRenew is an entry kind of nextVersion that exists only in the simulator. It increments a shard's
 // epoch if the epoch still has the given value, and the shard has no learner, which belongs to one epoch (rule R34).
 const entryRenew = 50
 
@@ -69,7 +71,7 @@ func (w *simWorld) load(n *simNode) {
 	for {
 		p := views.Process{Member: n.member, Start: n.start, Former: n.former, Least: shard.OldestVersion,
 			Most: n.maxVersion, Migrated: w.plan.migratesFrom > 0, Rules: maps.Clone(views.EntryRules)}
-		p.Rules[entryRenew] = views.EntryRule{Since: shard.NewestVersion, Apply: applyRenew}
+		p.Rules[entryRenew] = views.EntryRule{Since: nextVersion, Apply: applyRenew}
 		p.Rules[views.EntryLoss] = w.countingLosses(p.Rules[views.EntryLoss])
 		maps.DeleteFunc(p.Rules, func(_ uint64, rule views.EntryRule) bool { return rule.Since > n.maxVersion })
 
@@ -122,43 +124,4 @@ func (w *simWorld) rollUpgrade() {
 		}
 	}
 	w.after(50*ms, func() { w.when(w.healthy, w.rollUpgrade) })
-}
-
-// askTooEarly occasionally asks a node for an erasure or an edit, which its protocol version lacks. The node must refuse
-// it itself. If it has once known the newer version, that refusal must not be final, even after it has lost its data
-// (rule R66).
-func (w *simWorld) askTooEarly(n *simNode) {
-	isActive := n.service.State.Version >= capability.Erasures
-	n.knewErasures = n.knewErasures || isActive
-	if !w.plan.upgrades || isActive || !w.chance(20) || w.hangs(n) {
-		return
-	}
-
-	s := w.rng.IntN(w.plan.layout.Shards)
-	change := []shard.Change{{Op: shard.EraseUser, ID: "erased"},
-		{Op: shard.Update, ID: "edited", Edits: []shard.Edit{{Path: `"n"`, Value: "1"}}}}[w.now/ms%2]
-	var refusal shard.Refusal
-	w.step(n, &replica.Event{Kind: replica.WriteAsked, Shard: s, Change: change,
-		Deadline: w.reading(n) + latencyBudget, Lookup: replica.Lookup{Began: w.clock(n)},
-		Caller: &simCallback{receive: func(r shard.Reply) { refusal = r.Refusal }}})
-
-	switch {
-	case refusal == shard.Unsupported && n.knewErasures:
-		w.fail("R66: node %d refuses an erasure as unsupported, although erasures are active", n.number)
-	case refusal == shard.Unsupported:
-		w.counters["versions: an erasure is refused before its activation"]++
-	}
-}
-
-// checkActivation checks that a replica does nothing but refuse an erasure or an edit until they are active (rule R66).
-func (w *simWorld) checkActivation(n *simNode, e *replica.Event, out []replica.Effect) {
-	isEarly := e.Change.Op == shard.EraseUser && !e.Features.Erasures || e.Change.Edits != nil && !e.Features.Edits
-	if !isEarly {
-		return
-	}
-
-	refuses := func(fx replica.Effect) bool { return fx.Caller == e.Caller && fx.Reply.Refusal != 0 }
-	if !slices.ContainsFunc(out, refuses) {
-		w.fail("R66: node %d accepts or relays %+v before its activation", n.number, e.Change)
-	}
 }

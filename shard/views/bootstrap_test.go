@@ -98,7 +98,7 @@ func TestFoundersAgreeOnTheInitialState(t *testing.T) {
 		most    uint64 // of the third founder
 		version uint64
 	}{
-		{name: "a founder of the last release", most: shard.OldestVersion, version: shard.OldestVersion},
+		{name: "an earlier founder", most: shard.NewestVersion - 1, version: shard.NewestVersion - 1},
 		{name: "equal founders", most: shard.NewestVersion, version: shard.NewestVersion},
 		{name: "a later founder", most: shard.NewestVersion + 1, version: shard.NewestVersion},
 	} {

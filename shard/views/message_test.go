@@ -22,7 +22,7 @@ func TestUnreadableProposalsAreDropped(t *testing.T) {
 	lead := n.mustLead()
 	follower := n.nodes[(lead+1)%3].member
 	c := n.nodes[lead].service
-	c.Mine.Rules = map[uint64]EntryRule{EntryViews: EntryRules[EntryViews], laterKind: {Since: shard.NewestVersion}}
+	c.Mine.Rules = map[uint64]EntryRule{EntryViews: EntryRules[EntryViews], laterKind: {Since: shard.OldestVersion + 1}}
 
 	wantDropped := func(what string, e Event) {
 		var out []Effect

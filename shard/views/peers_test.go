@@ -134,8 +134,9 @@ func TestDropsAreCountedByReason(t *testing.T) {
 	response := func(from, to uint64) []byte {
 		return marshal(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &from, To: &to, Term: &service.Term})
 	}
+	const laterKind = 50
 	proposal := &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(other),
-		Entries: []*raftpb.Entry{{Data: EncodeEntry(EntryAuth)}}}
+		Entries: []*raftpb.Entry{{Data: EncodeEntry(laterKind)}}}
 	proposal.To = proto.Uint64(service.Self)
 
 	for drop, data := range map[Drop][]byte{

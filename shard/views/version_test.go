@@ -1,6 +1,7 @@
 package views
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -61,7 +62,8 @@ func TestVersionsAreRaised(t *testing.T) {
 	n.wantVersion("after the delay", 1, next)
 
 	n.install(2, old)
-	wantText(t, n.mustStop(2, 1*sec)[0], "older than the cluster: the cluster runs version 12, the binary supports 11 to 11")
+	wantText(t, n.mustStop(2, 1*sec)[0],
+		fmt.Sprintf("older than the cluster: the cluster runs version %d, the binary supports %d to %[2]d", next, old))
 }
 
 // An upgrade during the wait for an earlier version gets the whole wait, so that it too can be rolled back.
@@ -143,7 +145,7 @@ func TestANodeDoesNotWaitForTheLastReleaseToActivateItsVersion(t *testing.T) {
 
 	follower := (n.mustLead() + 1) % 3
 	n.least = shard.OldestVersion
-	n.install(follower, shard.NewestVersion)
+	n.install(follower, shard.OldestVersion+1)
 	n.run(2*sec, nil)
 	n.same()
 	n.wantVersion("after the upgrade of one node", follower, shard.OldestVersion)
@@ -205,7 +207,7 @@ func TestAMigratedNodeRollsBesideTheLastRelease(t *testing.T) {
 		n.run(2*sec, nil)
 
 		n.least, n.migrated = shard.OldestVersion, true
-		n.install(migrated, shard.NewestVersion)
+		n.install(migrated, shard.OldestVersion+1)
 		n.run(3*sec, nil)
 		for i := range n.nodes {
 			n.wantVersion("after the upgrade of one node", i, shard.OldestVersion)

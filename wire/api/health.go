@@ -42,7 +42,6 @@ const (
 // The headers of an aggregator's responses, besides IncarnationHeader. A gateway passes DisconnectedHeader on.
 const (
 	PartitionHeader    = "Tandem-Partition"    // the aggregator's --partition, as INDEX/COUNT
-	AttributesHeader   = "Tandem-Attributes"   // "true"; a gateway of v0.10.0 requires it
 	DisconnectedHeader = "Tandem-Disconnected" // "true" if the user's shard is stale; on /readyz, if any shard is
 )
 

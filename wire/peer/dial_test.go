@@ -107,7 +107,7 @@ func TestHandshakeExchangesRosters(t *testing.T) {
 // TestMismatchErrors checks that the error says what differs, has the original text, and shows which side found it.
 func TestMismatchErrors(t *testing.T) {
 	misfits := []shard.Misfit{shard.OtherVersion, shard.OtherCluster, shard.OtherIncarnation, shard.OtherRing,
-		shard.OtherShards, shard.OtherLease, shard.OtherName, shard.OtherStore}
+		shard.OtherShards, shard.OtherName, shard.OtherStore}
 	for _, in := range misfits {
 		response := frame(&wire.Message{Kind: wire.Error, ID: 1, Code: CodeOf(in), Text: "because of " + string(in)})
 		c, _ := dialOne(t, func() shard.Greeting { return greetingOf("db-1") }, "db-0", response)

@@ -86,7 +86,6 @@ var mismatches = map[wire.Code]shard.Misfit{
 	wire.WrongIncarnation: shard.OtherIncarnation,
 	wire.WrongRing:        shard.OtherRing,
 	wire.WrongShards:      shard.OtherShards,
-	wire.WrongLease:       shard.OtherLease,
 	wire.WrongName:        shard.OtherName,
 	wire.WrongStore:       shard.OtherStore,
 	wire.WrongCertificate: shard.OtherCertificate,

@@ -43,7 +43,7 @@ func TestFirstGreeting(t *testing.T) {
 func TestEachMismatchHasItsOwnCode(t *testing.T) {
 	all := map[shard.Misfit]wire.Code{shard.OtherVersion: wire.WrongVersion, shard.OtherCluster: wire.WrongCluster,
 		shard.OtherIncarnation: wire.WrongIncarnation, shard.OtherRing: wire.WrongRing,
-		shard.OtherShards: wire.WrongShards, shard.OtherLease: wire.WrongLease, shard.OtherName: wire.WrongName,
+		shard.OtherShards: wire.WrongShards, shard.OtherName: wire.WrongName,
 		shard.OtherStore: wire.WrongStore, shard.OtherCertificate: wire.WrongCertificate}
 	for misfit, code := range all {
 		if got := CodeOf(misfit); got != code || mismatches[got] != misfit {

@@ -47,7 +47,7 @@ func TestOutcomesRoundTrip(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for version := uint64(wire.Least); version <= wire.Most; version++ {
+			for _, version := range wire.Versions() {
 				codec := wire.NewCodec().As(version)
 				sent := wire.Message{Kind: wire.Outcome}
 				SetOutcome(&sent, &c.reply)

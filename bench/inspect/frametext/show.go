@@ -48,7 +48,10 @@ var header = []wire.Shape{{Name: KeyKind, Type: wire.Unsigned}, {Name: KeyID, Ty
 // a capture need not include the handshake. It returns the codec of that version. If none fits, it returns the given
 // codec and its error.
 func Decode(codec wire.Codec, m *wire.Message, body []byte) (wire.Codec, error) {
-	for version := codec.Version(); version >= wire.Least; version-- {
+	for _, version := range wire.Versions() {
+		if version > codec.Version() {
+			continue
+		}
 		if err := codec.As(version).Decode(m, body); !errors.Is(err, wire.ErrFrame) {
 			return codec.As(version), err
 		}

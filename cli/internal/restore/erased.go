@@ -31,7 +31,7 @@ func withClusterErasures(ctx context.Context, j job) (backup.Plan, error) {
 	}
 	plan := backup.WithErasures(j.plan, pages)
 
-	if count := pages[first].Shards; err == nil && count > 0 {
+	if count := pages[first].Shards; err == nil {
 		others := map[int]shard.Position{}
 		for _, id := range plan.IDs {
 			s, _ := shard.ShardOf(shard.Layout{Shards: count}, id)

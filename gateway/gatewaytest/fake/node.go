@@ -44,7 +44,6 @@ type Node struct {
 	Views         []wire.View     // sent after each handshake, unless nil; at first, those of a new cluster
 	Cluster       *wire.Message   // if not nil, a topology frame to send before Views; handshakes carry its list of nodes
 	Gone          bool            // the node has stopped or left, so the test must not pass more pipes to Serve
-	MaxVersion    uint64          // if not 0, the highest protocol version that later handshakes offer
 	Open          []net.Conn      // the connections that Send uses and Stop closes
 	hook          Hook            // nil if there is none
 	deaf          bool            // it ignores every frame

@@ -2,12 +2,10 @@ package fake
 
 import (
 	"bufio"
-	"cmp"
 	"net"
 	"slices"
 	"time"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/wire"
 )
@@ -19,7 +17,6 @@ type behaviour struct {
 	views         []wire.View
 	cluster       *wire.Message
 	incarnation   [16]byte
-	maxVersion    uint64
 	failingChecks string
 }
 
@@ -40,7 +37,7 @@ func (n *Node) Serve(conn net.Conn) {
 		}
 
 		b := n.receive(m)
-		action, response := n.decide(m, &b, codec.Version())
+		action, response := n.decide(m, &b)
 		switch action {
 		case Silent:
 			continue
@@ -56,14 +53,8 @@ func (n *Node) Serve(conn net.Conn) {
 			}
 		}
 
-		// A handshake settles the protocol version, and is followed by the topology and the views.
+		// A handshake is followed by the topology and the views.
 		isWelcome := m.Kind == wire.Hello && response.Kind == wire.Welcome
-		if isWelcome {
-			codec = codec.As(min(m.Greeting.Most, response.Greeting.Most))
-		}
-		if codec.Version() < capability.ClusterClock {
-			response.Clock = response.Uptime
-		}
 		frames := codec.AppendFrame(nil, response)
 		if isWelcome && b.cluster != nil {
 			frames = codec.AppendFrame(frames, b.cluster)
@@ -96,11 +87,11 @@ func (n *Node) receive(m *wire.Message) behaviour {
 		n.hello = m
 	}
 	return behaviour{hook: n.hook, deaf: n.deaf, views: slices.Clone(n.Views), cluster: n.Cluster,
-		incarnation: n.Incarnation, maxVersion: n.MaxVersion, failingChecks: n.FailingChecks}
+		incarnation: n.Incarnation, failingChecks: n.FailingChecks}
 }
 
 // decide returns what the node does with a frame, and its response if it has one. Even a deaf node calls its hook.
-func (n *Node) decide(m *wire.Message, b *behaviour, version uint64) (Action, *wire.Message) {
+func (n *Node) decide(m *wire.Message, b *behaviour) (Action, *wire.Message) {
 	action := Respond
 	var response *wire.Message
 	if isRequest(m) && b.hook != nil {
@@ -117,7 +108,7 @@ func (n *Node) decide(m *wire.Message, b *behaviour, version uint64) (Action, *w
 	if isCount && m.Survey != 0 && !shard.Vouches(settledRevision(b), m.Survey) {
 		return Respond, &wire.Message{Kind: wire.Error, Code: wire.Outdated, Text: "this node has later views"}
 	}
-	if m.Kind == wire.Write && version >= capability.ClusterClock && n.Store.isOverdue(m.Deadline) {
+	if m.Kind == wire.Write && n.Store.isOverdue(m.Deadline) {
 		return Respond, &wire.Message{Kind: wire.Error, Code: wire.Overdue, Text: "the deadline has passed"}
 	}
 
@@ -156,7 +147,6 @@ func completeWelcome(welcome, hello *wire.Message, b *behaviour) *wire.Message {
 	}
 
 	welcome.Greeting.Incarnation = b.incarnation
-	welcome.Greeting.Most = cmp.Or(b.maxVersion, wire.Most)
 	if b.cluster != nil {
 		welcome.Revision = b.cluster.Revision
 		welcome.Slots = b.cluster.Slots

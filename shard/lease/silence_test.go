@@ -3,56 +3,30 @@ package lease
 import (
 	"testing"
 
-	"tandem/internal/capability"
 	"tandem/shard"
 )
 
-// lastRelease is the protocol version whose nodes trust their leases.
-const lastRelease = capability.ConfirmedReads - 1
-
-// Rule R5.
-func TestPromisesAreKeptOnlyBesideTheLastRelease(t *testing.T) {
-	for version, want := range map[uint64]int64{lastRelease: 1121 * ms, capability.ConfirmedReads: 0} {
-		p := sessionAt(0, inSync, 1000*ms)
-		p.LastHeard = 1000 * ms
-		next := learns(alone, 1002*ms)
-		next.Version = version
-
-		ping := Event{Kind: PingReceived, Store: 7, Start: 1, At: 1, Claims: claimsIn(1), Now: 1001 * ms}
-		p, out := stepAll(p, ping, next)
-		if got := lastEffect(t, out, TellView).FreeFrom; got != want {
-			t.Errorf("version %d: the leader may serve alone from %d ms, want %d ms", version, got/ms, want/ms)
-		}
-		if got := promiseEndsSoon(&p, &p.Shares[0], 1002*ms); got != (want == 0) {
-			t.Errorf("version %d: a late backup may be dropped just after a grant: got %t", version, got)
-		}
-	}
-}
-
 // Rule R120.
 func TestOnlyAPeerThatHasExitedIsReplacedAtOnce(t *testing.T) {
-	const current = capability.ConfirmedReads
 	closed, timedOut := Event{Kind: LinkBroken}, Event{Kind: LinkBroken, TimedOut: true}
 	refused := Event{Kind: DialRefused}
 	tick, pong := Event{Kind: Ticked}, Event{Kind: PongReceived, Store: 7, At: 1001 * ms, Claims: claimsIn(1)}
 
 	for name, c := range map[string]struct {
-		version               uint64
 		events                []Event
 		dropsBackup, replaces bool
 	}{
-		"an exit":                   {current, []Event{closed, refused}, true, true},
-		"an exit beside a promise":  {lastRelease, []Event{closed, refused}, true, false},
-		"a reset":                   {current, []Event{closed, tick}, false, false},
-		"a refusal after a timeout": {current, []Event{timedOut, refused, tick}, false, false},
-		"a refusal after a pong":    {current, []Event{closed, pong, refused, tick}, false, false},
+		"an exit":                   {[]Event{closed, refused}, true, true},
+		"a reset":                   {[]Event{closed, tick}, false, false},
+		"a refusal after a timeout": {[]Event{timedOut, refused, tick}, false, false},
+		"a refusal after a pong":    {[]Event{closed, pong, refused, tick}, false, false},
 	} {
 		for i := range c.events {
 			c.events[i].Now = 1001 * ms
 		}
 		effectsAt := func(self int, view shard.View) []Effect {
 			p := sessionAt(self, view, 1000*ms)
-			p.Version, p.LastHeard = c.version, 1000*ms
+			p.LastHeard = 1000 * ms
 			p.Shares[0].Since, p.Shares[0].Heard, p.Shares[0].Answered = 500*ms, 1000*ms, 1000*ms
 			_, out := stepAll(p, c.events...)
 			return out
@@ -77,11 +51,11 @@ func TestUnresponsivePeerGetsNoLease(t *testing.T) {
 	for name, c := range map[string]struct {
 		answered  int64 // ms: send time of the last ping that the leader responded to
 		unhealthy bool  // the leader's previous ping reported a suspension
-		promised  bool
+		granted   bool
 	}{
-		"the leader responds":                   {answered: 1990, promised: true},
+		"the leader responds":                   {answered: 1990, granted: true},
 		"the leader has missed two pings":       {answered: 1959},
-		"the leader was silent while suspended": {answered: 1000, unhealthy: true, promised: true},
+		"the leader was silent while suspended": {answered: 1000, unhealthy: true, granted: true},
 	} {
 		p := sessionAt(1, inSync, 1000*ms)
 		p.LastHeard, p.SteppedAt = c.answered*ms, 1980*ms
@@ -93,10 +67,10 @@ func TestUnresponsivePeerGetsNoLease(t *testing.T) {
 		_, out := stepAll(p, ping)
 
 		pong := wantEffects(t, name, out, SendPong, 1)
-		if got := len(pong.Claims) > 0; got != c.promised {
-			t.Errorf("%s: lease granted: got %t, want %t", name, got, c.promised)
+		if got := len(pong.Claims) > 0; got != c.granted {
+			t.Errorf("%s: lease granted: got %t, want %t", name, got, c.granted)
 		}
-		if want := !c.promised; pong.Unanswered != want {
+		if want := !c.granted; pong.Unanswered != want {
 			t.Errorf("%s: got Unanswered = %t, want %t", name, pong.Unanswered, want)
 		}
 	}
@@ -145,7 +119,7 @@ func TestIsolatedNode(t *testing.T) {
 		isolated             bool
 		lastRequest, dropped int64 // ms after the last pong
 	}{
-		"another neighbour responds": {lastRequest: 140, dropped: 140},
+		"another neighbour responds": {lastRequest: 80, dropped: 85},
 		"no neighbour responds":      {isolated: true, lastRequest: 40, dropped: 285},
 	} {
 		p, _ := stepAll(sessionAt(0, inSync, lastPong),
@@ -180,22 +154,6 @@ func TestIsolatedNode(t *testing.T) {
 		}
 		if dropped != c.dropped {
 			t.Errorf("%s: got the backup dropped after %d ms, want %d ms", name, dropped, c.dropped)
-		}
-	}
-}
-
-func TestLongerPreviousGraceIsWaitedOut(t *testing.T) {
-	for name, c := range map[string]struct{ former, grace, want int64 }{
-		"the first process": {former: 0, grace: 120 * ms},
-		"unchanged":         {former: 120 * ms, grace: 120 * ms},
-		"lengthened":        {former: 120 * ms, grace: 1200 * ms},
-		"shortened":         {former: 1200 * ms, grace: 120 * ms, want: 1200 * ms},
-	} {
-		if got := WaitOut(lastRelease, c.former, c.grace); got != c.want {
-			t.Errorf("%s: got a wait of %d ns, want %d ns", name, got, c.want)
-		}
-		if got := WaitOut(capability.ConfirmedReads, c.former, c.grace); got != 0 {
-			t.Errorf("%s: got a wait of %d ns without promises", name, got)
 		}
 	}
 }
