@@ -65,7 +65,7 @@ PREFIX := /usr/local
 SUDO := $(if $(filter-out 0,$(shell id -u)),sudo)
 COMPOSE := $(shell command -v docker-compose || echo docker compose)
 
-.PHONY: help deps test-deps build macos install uninstall deb run verify bench compare overload chaos slowness sickness soak drill resize build-release upgrade test unit-test smoke-test container-test storage-test e2e peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim sim-all sim-search planted base-images images build-image release-base-image release-image sbom compose-test images-storage-test install-test deploy-test clean
+.PHONY: help deps test-deps build macos install uninstall deb run verify bench compare overload chaos slowness sickness soak drill resize build-release upgrade test unit-test smoke-test container-test storage-test e2e root-test peers-test manifest-test nethttp-test openapi-test console-test race race-build lint lint-scripts fuzz sim sim-all sim-search planted base-images images build-image release-base-image release-image sbom compose-test images-storage-test install-test deploy-test clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-19s %s\n", $$1, $$2}' Makefile
@@ -197,7 +197,7 @@ upgrade: build build-release ## test a rolling upgrade from the last release to 
 
 # "make test" must be quick on a new machine:
 # - It omits the OpenAPI validator, which takes four minutes of CPU time to compile, the slow tests, most of TestSim's
-#   seeds, and the unit tests of bench, which take long to link. FULL=1 includes them all, and .ci/run sets it.
+#   seeds, and the unit tests of bench, which take long to link. FULL=1 includes them all, and ".ci/run all" sets it.
 # - GOGC speeds up the compiler and the unit tests. The smoke test and FULL=1 start real servers, so they drop it.
 # - go vet is left to "make lint".
 # - Many tests wait for timeouts, so more packages and tests run at a time than there are CPUs.
@@ -229,7 +229,11 @@ storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=
 # -count=1 because go test's cache does not see the sources of the binaries that these tests build.
 # Some tests run released programs. Most wait more than they compute, so more of them run at a time than there are CPUs.
 e2e: deps build-release ## run the end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
-	@go test -count=1 -tags openapi -run . -parallel $$(($$(nproc) + 1)) -timeout 30m $(TESTFLAGS) ./bench/e2e
+	@go test -count=1 -vet=off -tags openapi -run . -parallel $$(($$(nproc) + 3)) -timeout 30m $(TESTFLAGS) ./bench/e2e
+
+root-test: deps ## run the tests that need root for all or part of what they check
+	@go test -count=1 -vet=off ./node/store ./cli ./bench/e2e \
+	  -run '^(TestPowerLoss|TestBackupKeepsItsOwnerAndMode|TestDissectorReadsARealRun|TestWireTools|TestSlowNameServer)$$'
 
 # These packages import the clients of etcd and NATS, but not their servers, which take minutes to compile.
 peers-test: build ## run the tests of the comparison with PostgreSQL, etcd and NATS; TESTFLAGS=go test flags
@@ -323,7 +327,7 @@ sim: ## simulate the product's configuration under faults; SEEDS=count, FROM=fir
 	@$(SIM) -run 'TestSimMany$$' -sim.seeds=$(SEEDS) -sim.from=$(FROM) -sim.with='$(strip $(SIM_OPTIONS))' \
 	  $(if $(SINGLE),-sim.single) $(if $(SECONDS),-sim.seconds=$(SECONDS)) | $(SIM_LINES)
 
-sim-all: ## run the simulator's fixed seeds in all modes, as CI does
+sim-all: ## run the simulator's fixed seeds in all modes
 	@$(SIM) -run 'TestSim$$' -sim.all | $(SIM_LINES)
 
 sim-search: FROM = $(shell date +%s)000
@@ -376,9 +380,9 @@ sbom: images ## write a CycloneDX SBOM (Go modules and Debian packages) of each 
 	  rm $(RESULTS)/$$image.tar; echo "$(RESULTS)/$$image.cdx.json"; \
 	done
 
-compose-test: build images release-image ## run the cluster in containers and test it from outside, also on volumes that a release wrote
-	@COMMIT=$(COMMIT) COMPOSE="$(COMPOSE)" .ci/compose
-	@COMMIT=$(COMMIT) go test -count=1 -vet=off ./bench/e2e -run 'TestTutorial$$' -tutorial.compose '$(COMPOSE)'
+compose-test: build images $(if $(ONLY),,release-image) ## run the cluster in containers and test it from outside, also on volumes that a release wrote; ONLY=basics for the calls and one outage
+	@COMMIT=$(COMMIT) COMPOSE="$(COMPOSE)" .ci/compose $(ONLY)
+	@$(if $(ONLY),,COMMIT=$(COMMIT) go test -count=1 -vet=off ./bench/e2e -run 'TestTutorial$$' -tutorial.compose '$(COMPOSE)')
 
 images-storage-test: deps build-image ## run the storage tests with the images' RocksDB, and check that it and this machine's RocksDB can open each other's data
 	@.ci/storage

@@ -13,6 +13,11 @@ defaults:
     shell: bash # with pipefail
 
 jobs:
+  checks:
+    uses: ./.github/workflows/checks.yml
+    with:
+      all: true
+
   package:
     # The package is linked with this system's RocksDB, and docs/deploy.md installs it on Debian 12.
     runs-on: ubuntu-24.04
@@ -24,7 +29,7 @@ jobs:
         run: |
           apt-get update
           apt-get install -y --no-install-recommends ca-certificates git make
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - name: Trust the checkout, which another user owns
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       # A suffix such as -dev puts a ~ in the package's name. GitHub would replace that, and break SHA256SUMS.
@@ -33,9 +38,9 @@ jobs:
           version=$(sed -n 's/^const version = "\(.*\)"$/\1/p' internal/proc/program.go)
           [[ $GITHUB_REF_NAME == "$version" ]] || { echo "the tag is $GITHUB_REF_NAME, but the version is $version"; exit 1; }
           [[ $version != *-* ]] || { echo "$version is not a release"; exit 1; }
-      # go.mod names the oldest Go that works, which lacks every later security fix. Without a cache, nothing in the
+      # The toolchain in go.mod may lack a later security fix. Without a cache, nothing in the
       # package comes from another run.
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: '1.27'
           check-latest: true
@@ -52,7 +57,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: make images
       # Each file also has the tags "latest" and "local", which the compose files and the manifests use.
       - name: Save the images
@@ -76,7 +81,7 @@ jobs:
 
   publish:
     # Only this job may write, and it runs none of the repository's code.
-    needs: [package, images]
+    needs: [checks, package, images]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

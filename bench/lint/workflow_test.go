@@ -9,17 +9,17 @@ import (
 	"testing"
 )
 
-// A part that the workflow forgot, or a step of a misspelt part, would silently never run.
+// A step of a misspelt part, or a tier that no workflow asks for, would silently never run.
 func TestEveryPartOfCIRuns(t *testing.T) {
-	declared := wordsMatching(t, ".ci/run", `(?m)^parts=\((.*)\)$`)
-
-	if used := wordsMatching(t, ".ci/run", `(?m)^part (\w+)$`); !slices.Equal(used, declared) {
+	declared := wordsMatching(t, ".ci/run", `(?m)^\w+_tier=\((.*)\)$`)
+	if used := wordsMatching(t, ".ci/run", `(?m)^part ([\w ]+)$`); len(used) == 0 || !slices.Equal(used, declared) {
 		t.Errorf("the steps of .ci/run have the parts %v, want %v", used, declared)
 	}
 
-	inContainer := slices.DeleteFunc(declared, func(part string) bool { return part == "containers" }) // needs Docker
-	if jobs := wordsMatching(t, ".github/workflows/ci.yml", `part: \[(.*)\]`); !slices.Equal(jobs, inContainer) {
-		t.Errorf("the workflow runs the parts %v, want %v", jobs, inContainer)
+	for _, name := range []string{"nightly.yml", "release.yml"} {
+		if wordsMatching(t, ".github/workflows/"+name, `checks\.yml\s+with:\s+(all): true`) == nil {
+			t.Errorf("%s does not run both tiers", name)
+		}
 	}
 }
 
