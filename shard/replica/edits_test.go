@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"tandem/internal/slow"
 	"tandem/shard"
 	"tandem/shard/search"
 )
@@ -140,6 +141,7 @@ func TestABusyUserDoesNotFillTheWindow(t *testing.T) {
 }
 
 func TestABusyLargeUserIsPacedRatherThanStopped(t *testing.T) {
+	slow.Test(t, "it compresses hundreds of megabytes")
 	_, longest, mostText := hammer(t, 16_000, time.Second/3000)
 	if longest > 2*time.Duration(pacePeriod) || mostText > 5*MaxWindow {
 		t.Errorf("writes were refused for %v, and the window had %d MiB of text", longest, mostText>>20)
