@@ -190,6 +190,11 @@ func TestShardSizeIncludesTheLatestWrites(t *testing.T) {
 			t.Fatalf("got %+v, want Created", a)
 		}
 		written += 15_000
+		if written == 150_000 { // from here on, the shard has both a compressed file and a memtable
+			if err := store.FlushShard(node.DB, 0); err != nil {
+				t.Fatal(err)
+			}
+		}
 
 		if got := query[[]status.Replica](t, node, "SHARDS")[0]; got.RawBytes < written {
 			t.Fatalf("got %d bytes, %d before compression; want at least %d", got.Bytes, got.RawBytes, written)

@@ -57,13 +57,17 @@ func ReadStats(db DB) Figures {
 // ShardBytes returns the size of the table files and memtables of shard s, or 0 if it has no column family. It reads no
 // file.
 func ShardBytes(db DB, s int) uint64 {
-	f := db.families[s].Load()
-
-	// Read the memtables' size first, so that a concurrent flush counts its data twice instead of not at all.
-	memtables, _ := intProperty(db, f, "rocksdb.cur-size-all-mem-tables")
-	files, _ := intProperty(db, f, "rocksdb.live-sst-files-size")
+	memtables := MemtableBytes(db, s)
+	files, _ := intProperty(db, db.families[s].Load(), "rocksdb.live-sst-files-size")
 
 	return memtables + files
+}
+
+// MemtableBytes returns the size of the memtables of shard s. Read it before the size of the table files, so that a
+// concurrent flush counts its data twice instead of not at all.
+func MemtableBytes(db DB, s int) uint64 {
+	size, _ := intProperty(db, db.families[s].Load(), "rocksdb.cur-size-all-mem-tables")
+	return size
 }
 
 // StoredBytes returns the size of all table files. It reads no file.
