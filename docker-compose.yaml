@@ -21,7 +21,7 @@
 #   TANDEM_EVENT_RETENTION              how long the nodes keep events for the change feed; they remember the last
 #                                       value, and a new cluster keeps none
 #   TANDEM_AGGREGATORS                  aggregators that serve reads; events.env sets it for the events profile
-#   TANDEM_MIGRATE              false   true migrates the volumes of a release before v0.10.0; see docs/upgrade.md
+#   TANDEM_MIGRATE              false   true migrates the volumes of a release before v0.11.0; see docs/upgrade.md
 #   COMMIT                              commit that --version reports
 #   GOLANG_IMAGE, DEBIAN_IMAGE          base images; SECURITY.md explains how to pin them
 

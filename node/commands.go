@@ -23,7 +23,7 @@ type subcommands struct {
 	Discard    offline.Discard    `cmd:"" help:"Discard one of a shard's two replicas when they differ."`
 	Export     offline.Export     `cmd:"" help:"Write the users of a dropped replica, or of a stopped or set-aside store, to a file."`
 	Forget     offline.Forget     `cmd:"" help:"Delete a dropped replica that was set aside."`
-	Migrate    offline.Migrate    `cmd:"" help:"Prepare the data directory of a cluster older than v0.10.0."`
+	Migrate    offline.Migrate    `cmd:"" help:"Prepare the data directory of a cluster older than v0.11.0."`
 	Recover    offline.Recover    `cmd:"" help:"Rebuild a cluster from data directories restored from copies."`
 }
 

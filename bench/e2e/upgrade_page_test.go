@@ -19,10 +19,16 @@ func TestUpgradePage(t *testing.T) {
 	text, err := os.ReadFile("../../" + name)
 	succeed(t, err)
 
+	protocols, activation := fmt.Sprint(wire.Most), fmt.Sprintf("The first new node activates protocol %d", wire.Most)
+	if wire.Least < wire.Most {
+		protocols = fmt.Sprint(wire.Least, " and ", wire.Most)
+		activation = fmt.Sprintf("protocol %d becomes *active*", wire.Most)
+	}
+
 	newest := firstTableRow(t, string(text))
 	for column, want := range map[string]string{
 		"Release":        proc.BuildLabels("")["version"],
-		"Protocols":      fmt.Sprint(wire.Least, " and ", wire.Most),
+		"Protocols":      protocols,
 		"Data formats":   fmt.Sprint(store.OldestFormat, " to ", store.NewestFormat),
 		"Backup formats": fmt.Sprint("1 to ", manifest.Format),
 	} {
@@ -33,7 +39,7 @@ func TestUpgradePage(t *testing.T) {
 
 	prose := strings.Join(strings.Fields(string(text)), " ")
 	for _, want := range []string{
-		fmt.Sprintf("protocol %d becomes *active*", wire.Most),
+		activation,
 		fmt.Sprintf("the directories get format %d.", store.NewestFormat),
 	} {
 		if !strings.Contains(prose, want) {

@@ -75,7 +75,7 @@ func Typed(binary string) string {
 }
 
 // version is that of the first heading in CHANGELOG.md. It ends in -dev until the release.
-const version = "v0.11.0-dev"
+const version = "v0.12.0-dev"
 
 // The linker sets these variables, as in -X tandem/internal/proc.commit=…. They are empty otherwise.
 var (
