@@ -253,7 +253,7 @@ func TestFeedAfterAPlainRequest(t *testing.T) {
 
 // Socket buffers can block a write to a slow client for longer than the nodes keep their writes.
 func TestFeedReadsWritesWhileItsClientIsBlocked(t *testing.T) {
-	t.Parallel()
+	// Not parallel: its megabytes would take the CPU from the tests that have a deadline.
 	r := newRig(t, ample, ample/2)
 	r.store.Fill(3000)
 	r.store.Mutex.Lock()
@@ -290,7 +290,7 @@ func TestFeedReadsWritesWhileItsClientIsBlocked(t *testing.T) {
 }
 
 func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
-	t.Parallel()
+	// Not parallel: its megabytes would take the CPU from the tests that have a deadline.
 	r := newRig(t, ample, ample/2)
 	r.store.Fill(1500)
 	r.store.Mutex.Lock()
