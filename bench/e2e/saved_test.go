@@ -226,7 +226,7 @@ func directoryContents(t *testing.T, dirs ...string) map[string]fileState {
 var oldArchives = map[string]shard.Layout{"format-5": savedLayouts[5],
 	"format-6": savedLayouts[6], "format-7": savedLayouts[7], "format-7-00331e70": savedLayouts[7],
 	"format-8": savedLayouts[8], "format-8-457cfbfe": savedLayouts[8], "format-9": savedLayouts[9],
-	"format-10": savedLayouts[10]}
+	"format-10": savedLayouts[10], savedResized.archive: savedResized.layout}
 
 func TestTheOldestClusterMigratesWithANodeMissing(t *testing.T) {
 	t.Parallel()
