@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -27,6 +28,7 @@ func startAsUnit(t *testing.T, argv []string) string {
 	command := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	command.Dir, command.Env = t.TempDir(), append(os.Environ(), "NOTIFY_SOCKET="+socket.LocalAddr().String())
 
+	command.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // as under systemd; Linux may share CPU time by session
 	ended := make(chan string)
 	go func() {
 		out, err := command.CombinedOutput()
