@@ -58,8 +58,8 @@ func handleShards(wiring *bus.Wiring, _ []string) any {
 // withSizes sets the sizes of the replicas in list, and returns it.
 func withSizes(db store.DB, list []status.Replica) []status.Replica {
 	for i, r := range list {
-		memtables := store.MemtableBytes(db, r.Shard)
-		files, _ := store.GarbageOf(db, r.Shard, 0) // after an error, the stored size counts instead
+		memtables := store.MemtableBytes(db, r.Shard) // first, so that a concurrent flush hides nothing
+		files, _ := store.GarbageOf(db, r.Shard, 0)   // after an error, the stored size counts instead
 		list[i].Bytes = store.ShardBytes(db, r.Shard) + r.Unwritten
 		list[i].RawBytes = max(memtables+files.Bytes+r.Unwritten, list[i].Bytes)
 	}

@@ -54,19 +54,23 @@ func ReadStats(db DB) Figures {
 	return f
 }
 
+const memtableSize = "rocksdb.cur-size-all-mem-tables"
+
 // ShardBytes returns the size of the table files and memtables of shard s, or 0 if it has no column family. It reads no
 // file.
 func ShardBytes(db DB, s int) uint64 {
-	memtables := MemtableBytes(db, s)
-	files, _ := intProperty(db, db.families[s].Load(), "rocksdb.live-sst-files-size")
+	f := db.families[s].Load()
+
+	// Read the memtables' size first, so that a concurrent flush counts its data twice instead of not at all.
+	memtables, _ := intProperty(db, f, memtableSize)
+	files, _ := intProperty(db, f, "rocksdb.live-sst-files-size")
 
 	return memtables + files
 }
 
-// MemtableBytes returns the size of the memtables of shard s. Read it before the size of the table files, so that a
-// concurrent flush counts its data twice instead of not at all.
+// MemtableBytes returns the size of the memtables of shard s.
 func MemtableBytes(db DB, s int) uint64 {
-	size, _ := intProperty(db, db.families[s].Load(), "rocksdb.cur-size-all-mem-tables")
+	size, _ := intProperty(db, db.families[s].Load(), memtableSize)
 	return size
 }
 
