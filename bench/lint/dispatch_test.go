@@ -45,7 +45,7 @@ var middleware = []string{
 	"gateway/rest.withConsolePolicy: next",
 	"gateway/rest.admitted: h",
 	"gateway/rest.preferAggregator: fromShard",
-	"aggregator.refuseForeignHosts: next",
+	"gateway/aggregator.refuseForeignHosts: next",
 }
 
 // checkDispatchers reports the entries that match no call of a function value.
