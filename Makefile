@@ -205,7 +205,7 @@ GOTEST = GOGC=400 go test -exec "env $(DROP_GOGC) $(TEST_RUNNER)" -vet=off -para
   $(if $(FULL),-tags openapi,-short)
 DROP_GOGC = $(if $(FULL)$(filter smoke-test,$@),-u GOGC)
 # The packages whose tests take longest start first, so that the others compile meanwhile.
-SLOWEST := ./node ./cli ./gateway/rest ./node/disk ./node/store ./shard/sim
+SLOWEST := ./node ./cli ./gateway/rest ./cli/sink ./node/disk ./node/store ./shard/sim
 
 test: deps ## run the unit tests and an end-to-end smoke test; FULL=1 adds the slow tests and those of bench, and validates responses against openapi.yaml, TESTFLAGS=go test flags
 	@$(MAKE) -j2 unit-test smoke-test
@@ -314,7 +314,7 @@ fuzz: deps ## run each fuzz target; FUZZTIME=duration per target, such as 10s or
 	done
 
 # These targets do not link RocksDB, so they run without MODFILE.
-sim sim-all sim-search sbom macos: GOFLAGS := $(COMMON_FLAGS)
+sim sim-all sim-search sbom macos: GOFLAGS := $(COMMON_FLAGS) $(BUILDFLAGS)
 
 # A failing seed is printed with the command that replays it step by step.
 SIM := go test ./shard/sim -count=1 -timeout 0 -v

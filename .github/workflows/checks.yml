@@ -21,7 +21,7 @@ jobs:
     # The last release, which the rolling upgrade needs, builds only on Debian 12.
     runs-on: ubuntu-24.04
     container: debian:bookworm
-    timeout-minutes: 90
+    timeout-minutes: 180
     env:
       # setup-go caches the directories that "go env" names at its step, and .ci/run uses these when root starts it.
       GOCACHE: /var/cache/tandem-ci/build
@@ -69,3 +69,4 @@ jobs:
           go-version: stable
           check-latest: true
       - run: make test-deps test FULL=1
+      - run: make storage-test CHECK_SKIPS=1

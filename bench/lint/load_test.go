@@ -74,7 +74,7 @@ func listPackages(t *testing.T, dir string, patterns ...string) ([]listedPackage
 	list := exec.Command("go", append(args, patterns...)...)
 	list.Dir = filepath.Join(root, dir)
 	if dir == peersModule { // the main module's -modfile and go.work do not apply
-		list.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false", "GOWORK=off")
+		list.Env = append(os.Environ(), "GOFLAGS=-buildvcs=false -trimpath", "GOWORK=off")
 	}
 	list.Stderr = &diagnostics
 	out, err := list.Output()

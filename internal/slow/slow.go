@@ -1,7 +1,7 @@
 // Package slow lets a test say that it is too slow for the checks of every change. Those run with -short, and
 // ".ci/run all" adds the rest.
 //
-// Call either function from the test function itself, with the reason, because .ci/slow-tests looks for it there.
+// Call Test or Repetition from the test function itself, with the reason, because .ci/slow-tests looks for it there.
 package slow
 
 import (
