@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	slowtest "tandem/internal/slow"
 	"tandem/shard"
 	"tandem/shard/search"
 )
@@ -108,6 +109,7 @@ func (w *simWorld) countEdits(op *simOp) {
 }
 
 func TestSimEdits(t *testing.T) {
+	slowtest.Test(t, "it needs many seeds to reach its situations; TestSim runs a few of each mode")
 	report := runModes(t, map[options]uint64{withEdits: 8, withEdits | withUniqueArrays: 4,
 		withEdits | withFeed | withIndex | withResize: 2})
 

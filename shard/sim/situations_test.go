@@ -21,6 +21,7 @@ func runModes(t *testing.T, counts map[options]uint64) *simReport {
 }
 
 func TestSimFeeds(t *testing.T) {
+	slowtest.Test(t, "it needs many seeds to reach its situations; TestSim runs a few of each mode")
 	for o, count := range map[options]uint64{withFeed: 12, withFeed | withResize: 4, withFeed | static: 4} {
 		newReport().runSeeds(run{o, 0}, count, 1).log(t).require(t, "feed: ", "write delivered")
 	}
@@ -62,6 +63,7 @@ func TestSimMigrations(t *testing.T) {
 }
 
 func TestSimAttributes(t *testing.T) {
+	slowtest.Test(t, "it needs many seeds to reach its situations; TestSim runs a few of each mode")
 	report := runModes(t, map[options]uint64{withAttributes: 2, withAttributes | static: 4,
 		withAttributes | withResize: 2, withAttributes | withFeed: 4})
 
@@ -84,17 +86,20 @@ func TestSimUnique(t *testing.T) {
 }
 
 func TestSimUniqueOptions(t *testing.T) {
+	slowtest.Test(t, "it needs many seeds to reach its situations; TestSim runs a few of each mode")
 	report := newReport().runSeeds(run{withUniqueOptions, 0}, 16, 2).runSeeds(run{withUniqueOptions, 25}, 1, 1).log(t)
 	report.require(t, "unique: ", "options are changed", "a change of options is abandoned", "a move is refused",
 		"a lookup finds a user")
 }
 
 func TestSimUniqueArrays(t *testing.T) {
+	slowtest.Test(t, "it needs many seeds to reach its situations; TestSim runs a few of each mode")
 	report := newReport().runSeeds(run{withUniqueArrays, 0}, 8, 1).log(t)
 	report.require(t, "unique: ", "writes race for a full array", "an element is taken", "a lookup finds a user")
 }
 
 func TestSimRecovery(t *testing.T) {
+	slowtest.Test(t, "it needs many seeds to reach its situations; TestSim runs a few of each mode")
 	report := newReport().runSeeds(run{withRecovery, 0}, 60, 1).log(t)
 	report.require(t, "operator: ", string(shard.Promote), string(shard.Salvage), "extends an operation")
 }
