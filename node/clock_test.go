@@ -21,13 +21,19 @@ func TestALeapOfTheClockExpiresWritesAndIsSavedByAllNodes(t *testing.T) {
 	nodes := startCluster(t)
 	ids := idsOf(0, 6)
 
+	create := func(n int) *wire.Message {
+		m := write(ids[n], shard.Create, byte(n+1))
+		m.Fields = 0 // as the manual's client must
+		return m
+	}
+
 	var clients []client
 	for _, node := range nodes[:2] { // the leader of shard 0, and the backup that relays to it
 		simple := connectAs(t, node, wire.SimpleVersion)
 		if simple.ahead > 0 || simple.ahead < -clockLeap {
 			t.Errorf("the manual's client: the clock is %d ns ahead of the uptime", simple.ahead)
 		}
-		if got := simple.askServed(write(ids[node.Self], shard.Create, byte(node.Self+1))); got.Result != shard.Created {
+		if got := simple.askServed(create(node.Self)); got.Result != shard.Created {
 			t.Errorf("node %d, before the leap: got %+v, want Created", node.Self, got)
 		}
 		clients = append(clients, simple, connect(t, node))
@@ -43,7 +49,7 @@ func TestALeapOfTheClockExpiresWritesAndIsSavedByAllNodes(t *testing.T) {
 	}
 
 	for i, c := range clients {
-		m := write(ids[2+i], shard.Create, byte(3+i))
+		m := create(2 + i)
 		if got := c.askServed(m); got.Code != wire.Overdue {
 			t.Errorf("client %d, after the leap: got %+v, want Overdue", i, got)
 		}

@@ -2,7 +2,6 @@ package router
 
 import (
 	"bufio"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -72,7 +71,7 @@ func readLink(link *Link, s session, out chan<- []*wire.Message, failure chan<- 
 				// Replace the node's readings by their offsets from the gateway's clock. Network delay can only make an
 				// offset too small, so a converted deadline errs on the early side.
 				now := host.Clock()
-				m.Clock, m.Uptime = m.Clock-now, cmp.Or(m.Uptime, m.Clock)-now
+				m.Clock, m.Uptime = m.Clock-now, m.Uptime-now
 			case wire.Private:
 				if !adoptPrivate(link, s.incarnation, m, quit) {
 					return

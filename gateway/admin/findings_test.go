@@ -339,7 +339,7 @@ func TestAFormerStoreIsReportedOnce(t *testing.T) {
 		{"node db-2", "store: …", nil, []string{"checks below", "--removed`, and then stop it"}},
 		{"to node db-2", "name: …", []string{"db-2"}, []string{"checks below", "left db-2 out, so stop it"}},
 		{"to node db-1", "name: …", nil, []string{"check --name", "checks below", "directory away"}},
-		{"node db-2", "lease: …", nil, []string{"--lease", "checks below", "directory away"}},
+		{"node db-2", "shards: …", nil, []string{"--shards", "checks below", "directory away"}},
 	} {
 		reports := []nodeReport{
 			{Status: textapi.Status{Ready: true, Refused: map[string]string{c.peer: c.rejection},

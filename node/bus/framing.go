@@ -19,7 +19,6 @@ func FilterOf(m *wire.Message) shard.Filter {
 var ErrorCodes = [...]wire.Code{
 	shard.NotLeader: wire.NotLeader, shard.Unavailable: wire.Unavailable, shard.Overdue: wire.Overdue,
 	shard.Busy: wire.Busy, shard.DiskError: wire.Disk, shard.Stuck: wire.Stuck, shard.NotHere: wire.NotHere,
-	shard.Unsupported: wire.Unsupported,
 }
 
 // ReplyOf converts the response to a get or a write. An error without a matching refusal counts as Unavailable.

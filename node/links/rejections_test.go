@@ -51,10 +51,10 @@ func TestRejectionsAreReportedAndBounded(t *testing.T) {
 	if n := lines.n.Load(); n != 2 {
 		t.Errorf("got %d log lines, want 2", n)
 	}
-	wiring.Rejected <- bus.Rejection{Peer: "node db-1", Mismatch: shard.OtherShards, Text: "too long"}
+	wiring.Rejected <- bus.Rejection{Peer: "node db-1", Mismatch: shard.OtherShards, Text: "too many"}
 	wiring.Rejected <- bus.Rejection{Peer: "gateway x"}
-	if got := query(); len(got) != 1 || !strings.HasPrefix(got["node db-1"], "lease: ") {
-		t.Errorf("got rejections %v, want only db-1, for its lease", got)
+	if got := query(); len(got) != 1 || !strings.HasPrefix(got["node db-1"], "shards: ") {
+		t.Errorf("got rejections %v, want only db-1, for its shards", got)
 	}
 	// Only a rejection by the peer means that this node's store was replaced.
 	for _, byPeer := range []bool{false, true} {

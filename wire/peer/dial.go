@@ -179,7 +179,7 @@ func handshake(raw net.Conn, timeout time.Duration, mine shard.Greeting, nodeNam
 
 	// The node read its clock before this process does, so the true offset is at least this.
 	now := host.Clock()
-	offset, uptime := response.Clock-now, cmp.Or(response.Uptime, response.Clock)-now
+	offset, uptime := response.Clock-now, response.Uptime-now
 	theirs := Hear(&response)
 	if mismatch, text := shard.Fits(mine, theirs, nodeName); mismatch != "" {
 		rejection := MisfitError{In: mismatch, Text: text}
