@@ -78,13 +78,16 @@ func checkStopWaits(t *testing.T, logs string, obstruct func(*bus.Wiring, net.Li
 	go awaitShutdown(&node, stop)
 	expect := func(text string) {
 		t.Helper()
-		select {
-		case line := <-lines:
-			if !strings.Contains(line, text) {
+		for line, timeout := "", time.After(time.Minute); !strings.Contains(line, text); {
+			// The wait is logged repeatedly, and at first the node may not know the reason.
+			if line != "" && !strings.Contains(line, "waiting to hand shards over") {
 				t.Fatalf("got the log line %q, want %q", line, text)
 			}
-		case <-time.After(time.Minute):
-			t.Fatalf("got no log line, want %q", text)
+			select {
+			case line = <-lines:
+			case <-timeout:
+				t.Fatalf("the last log line is %q, want %q", line, text)
+			}
 		}
 	}
 
