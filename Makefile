@@ -33,7 +33,12 @@ LINTERS := shellcheck /usr/share/nodejs/eslint/bin/eslint.js:eslint flake8 mypy 
 TEST_PROGRAMS := tshark prometheus chromium nginx haproxy kcat restic zstd curl nc.openbsd:netcat-openbsd jq python3 node:nodejs systemd-analyze:systemd pg_createcluster:postgresql $(LINTERS)
 SOURCES := bench cli client gateway internal node router shard wire
 # shard and its subpackages start no goroutines (bench/lint enforces this), so they cannot race.
-RACE := ./wire/... ./node/... ./gateway/... ./router/... ./client/... ./cli/... ./internal/...
+MAY_RACE := ./wire ./node ./gateway ./router ./client ./cli ./internal
+packages-with = $(sort $(dir $(shell grep -rlE --include='*.go' '$1' $(MAY_RACE))))
+GO_STATEMENT := ^\s*go \w|\.Go\(
+RACE_concurrent = $(call packages-with,$(GO_STATEMENT))
+RACE_others = $(filter-out $(RACE_concurrent),$(call packages-with,^func Test))
+RACE = $(if $(ONLY),$(RACE_$(ONLY)),$(MAY_RACE:=/...))
 RACEFLAGS := -race -gcflags=all=-dwarf=false
 # The packages that call RocksDB, or read its files or errors.
 STORAGE := ./node/store ./node/wal ./node/migrate ./node/offline ./node/startup ./node/disk
@@ -258,7 +263,7 @@ console-test: test-deps ## test the gateway's console and an HTML report in head
 
 # -vet=off saves time: "make lint" already runs go vet, and the race build would repeat it for every dependency.
 # Many tests wait for timeouts, so more of them run at a time than there are CPUs.
-race: deps ## run the tests under the race detector; RACE=packages, TESTFLAGS=go test flags
+race: deps ## run the tests under the race detector; ONLY=concurrent for the packages that start goroutines, or others; RACE=packages, TESTFLAGS=go test flags
 	@go test $(RACEFLAGS) -vet=off -parallel $$(($$(nproc) + 2)) -timeout 20m $(TESTFLAGS) $(RACE)
 
 # Compiles the packages for "make race" without running them, so that CI can do that while other tests run.
