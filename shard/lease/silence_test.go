@@ -157,3 +157,15 @@ func TestIsolatedNode(t *testing.T) {
 		}
 	}
 }
+
+// Rule R33.
+func TestDrainingLeaderGrantsNoLease(t *testing.T) {
+	for _, draining := range []bool{false, true} {
+		p := sessionAt(0, inSync, 1000*ms)
+		p.Shares[0].Cutover.Draining = draining
+
+		if got := mayGrant(&p, &p.Shares[0], 1000*ms); got == draining {
+			t.Errorf("draining = %t: the leader grants a lease: got %t", draining, got)
+		}
+	}
+}
