@@ -93,7 +93,7 @@ func TestAcceptLossGivesUpAStoppedLeaderOnlyByForce(t *testing.T) {
 	c.settle()
 	c.checkAllUsers(t, slices.Concat(early, c.usersOf(late, 1, 2)))
 
-	c.tandemSays(2, []string{"purge"}, "has writes that shard 3 has lost", "`tandem-node forget '")
+	c.expectPurge(2, "has writes that shard 3 has lost", "`tandem-node forget '")
 	c.rescueLostWrites()
 	c.awaitHealthyWith(append(early, late...))
 }

@@ -55,7 +55,7 @@ func TestErasuresOutlastSweepsAndRepairs(t *testing.T) {
 	}
 
 	// A purge sweeps the reservations. The node that is then rebuilt has the only copy of its shards with db-1.
-	c.expectTandem("purge", 0)
+	c.expectPurge(0)
 	c.kill(0)
 	c.wipe(0)
 	c.start(0)

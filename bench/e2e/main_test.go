@@ -14,8 +14,10 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -231,7 +233,9 @@ func adoptUnsettled(t *testing.T, plan dev.Plan, processes []dev.Process, err er
 	t.Helper()
 	c := &testCluster{t, plan, processes, &http.Client{Timeout: patience,
 		Transport: &http.Transport{MaxIdleConnsPerHost: 64}}, 0, gatewaytest.Judge{}}
+	hung := time.AfterFunc(maxClusterLife, func() { abortRun(t.Name(), plan.Dir) })
 	t.Cleanup(func() {
+		defer hung.Stop()
 		c.client.CloseIdleConnections()
 		dev.StopProcesses(c.processes, dev.StopGrace)
 		logs, _ := filepath.Glob(filepath.Join(plan.Dir, "*.log"))
@@ -240,12 +244,41 @@ func adoptUnsettled(t *testing.T, plan dev.Plan, processes []dev.Process, err er
 			if err != nil || bytes.Contains(text, []byte("panic")) || bytes.Contains(text, []byte("fatal error")) {
 				t.Errorf("%s is unreadable (error: %v) or contains a panic:\n%s", log, err, text[:min(len(text), 8000)])
 			} else if t.Failed() {
-				bus.Offer(failedLogs, fmt.Sprintf("the end of %s:\n%s", log, text[max(0, len(text)-3000):]))
+				bus.Offer(failedLogs, endOfLog(log))
 			}
 		}
 	})
 	succeed(t, err)
 	return c
+}
+
+// endOfLog returns the last lines of a log file, below its name.
+func endOfLog(path string) string {
+	text, _ := os.ReadFile(path) // the test has failed anyway
+	return fmt.Sprintf("the end of %s:\n%s", path, text[max(0, len(text)-3000):])
+}
+
+// maxClusterLife is how long a test may use a cluster: several times as long as any does on a busy machine.
+const maxClusterLife = 8 * time.Minute
+
+// abortRun ends all tests because one hangs. It prints where that test waits, and what its cluster in dir has logged.
+// The timeout of "go test" comes much later, and buries the test among all goroutines.
+func abortRun(test, dir string) {
+	fmt.Printf("--- FAIL: %s (still running after %v)\n", test, maxClusterLife)
+
+	stacks := make([]byte, 64<<20)
+	function, _, _ := strings.Cut(test, "/")
+	for stack := range strings.SplitSeq(string(stacks[:runtime.Stack(stacks, true)]), "\n\n") {
+		if strings.Contains(stack, "."+function) {
+			fmt.Println(stack)
+		}
+	}
+
+	logs, _ := filepath.Glob(filepath.Join(dir, "*.log"))
+	for _, log := range logs {
+		fmt.Println(endOfLog(log))
+	}
+	os.Exit(1) // the watchdog ends the processes
 }
 
 // settle waits until every backup is in sync and every shard is led by its preferred leader.

@@ -22,7 +22,7 @@ func TestAPurgeAccountsForRemovedNodes(t *testing.T) {
 	c.awaitGatewayResponse("/readyz", "true")
 	c.deleteMarked("gone")
 
-	c.expectTandem("purge", 2, "db-4  unreachable", "tandem nodes forget db-4")
+	c.expectPurge(2, "db-4  unreachable", "tandem nodes forget db-4")
 	for i, dir := range c.dataDirs() {
 		if found := whereIs(t, dir, name); (found != nil) != (i == 4) {
 			t.Errorf("db-%d has the deleted users in %v, want them only on db-4", i, found)
@@ -32,7 +32,7 @@ func TestAPurgeAccountsForRemovedNodes(t *testing.T) {
 	c.expectTandem("nodes forget db-3", 5, "no removed node") // the purge has emptied it
 	c.expectTandem("nodes forget db-0", 5, "no removed node")
 	c.expectTandem("nodes forget db-4", 0, "db-4 is forgotten")
-	c.expectTandem("purge", 0)
+	c.expectPurge(0)
 }
 
 func TestAPurgeNamesAStoreThatStayedAtAnOldAddress(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -42,8 +41,9 @@ func unzstd(t *testing.T, content []byte) []byte {
 	return plain.Bytes()
 }
 
-// whereIs returns the extensions of the files under dir that contain any third of marker. An extension has the suffix
-// "+zstd" if the match was in compressed data. A file without one counts as its name, up to a dash.
+// whereIs returns the extensions of the files under dir that contain any third of marker. A file without one counts as
+// its name, up to a dash. A match in decompressed data has the suffix "+zstd". A file can have both kinds, because
+// Zstandard leaves text unchanged if encoding it would gain too little.
 func whereIs(t *testing.T, dir, marker string) (kinds []string) {
 	t.Helper()
 	has := func(content []byte) bool {
@@ -55,9 +55,11 @@ func whereIs(t *testing.T, dir, marker string) (kinds []string) {
 	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
 		content, _ := os.ReadFile(path) // fails for a directory, or for a file that has just been removed
 		name, _, _ := strings.Cut(filepath.Base(path), "-")
-		if kind := cmp.Or(filepath.Ext(path), name); has(content) {
+		kind := cmp.Or(filepath.Ext(path), name)
+		if has(content) {
 			kinds = append(kinds, kind)
-		} else if has(unzstd(t, content)) {
+		}
+		if has(unzstd(t, content)) {
 			kinds = append(kinds, kind+"+zstd")
 		}
 		return nil
@@ -67,11 +69,32 @@ func whereIs(t *testing.T, dir, marker string) (kinds []string) {
 	return slices.Compact(kinds)
 }
 
-// purge runs "tandem purge", and returns its exit code and the state that it reports for each node.
+// runPurge runs "tandem purge", and returns its exit code and output. On a busy machine, failovers can keep bringing a
+// node new data as a witness. The command then asks to be repeated, and runPurge obeys.
+func (c *testCluster) runPurge(flags ...string) (code int, out []byte) {
+	c.t.Helper()
+	for {
+		command := c.tandemCommand(append([]string{"purge"}, flags...)...)
+		out, _ = command.Output() // the exit code says more than the error
+		c.t.Logf("tandem purge: %s", out)
+		if !bytes.Contains(out, []byte("repeat it when the nodes have stopped changing")) {
+			return command.ProcessState.ExitCode(), out
+		}
+	}
+}
+
+// expectPurge fails the test unless a purge ends with an exit code, and prints all texts.
+func (c *testCluster) expectPurge(code int, texts ...string) {
+	c.t.Helper()
+	if got, out := c.runPurge(); got != code || !containsAll(string(out), texts) {
+		c.t.Fatalf("tandem purge: got exit code %d, want %d and %q", got, code, texts)
+	}
+}
+
+// purge is runPurge, but returns the state that the command reports for each node.
 func (c *testCluster) purge() (int, string) {
 	c.t.Helper()
-	command := exec.Command(filepath.Join(binaries, "tandem"), "purge", "--gateway", "http://"+c.plan.HTTP, "-o", "json")
-	out, _ := command.Output() // only the exit code matters
+	code, out := c.runPurge("-o", "json")
 
 	var result struct {
 		Nodes []struct {
@@ -82,9 +105,8 @@ func (c *testCluster) purge() (int, string) {
 	if err := json.Unmarshal(out, &result); err != nil {
 		c.t.Fatalf("decode the output of tandem purge: %v; output %q", err, out)
 	}
-	c.t.Logf("tandem purge: %s", out)
 
-	return command.ProcessState.ExitCode(), fmt.Sprint(result.Nodes)
+	return code, fmt.Sprint(result.Nodes)
 }
 
 // markedUsers is how many users of each kind the tests write: enough for every node to have some.

@@ -3,6 +3,9 @@ package e2e
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"syscall"
 	"testing"
@@ -52,6 +55,17 @@ func (c *testCluster) ledBy(name string) (leads, inSync int, epochs uint64) {
 	return leads, inSync, epochs
 }
 
+// awaitCompacted waits until a node has compacted that many replicas, as it does with each small one that is at rest.
+func (c *testCluster) awaitCompacted(name string, replicas int) {
+	c.t.Helper()
+	line := regexp.MustCompile(`"compacted a shard".* shard=\d+`)
+	awaitText(c.t, "the log of "+name, func() (string, error) {
+		log, err := os.ReadFile(filepath.Join(c.plan.Dir, name+".log"))
+		compacted := slices.Compact(slices.Sorted(slices.Values(line.FindAllString(string(log), -1))))
+		return fmt.Sprintf("%d compacted replicas", len(compacted)), err
+	}, fmt.Sprintf("%d compacted replicas", replicas))
+}
+
 // Slow file reads on all nodes cause no view change. If reads hang or fail on one node, the other replicas take over
 // its shards and all stay in sync. Once its disk recovers, the node leads again.
 func TestSlowHangingAndFailingDiskReads(t *testing.T) {
@@ -63,6 +77,7 @@ func TestSlowHangingAndFailingDiskReads(t *testing.T) {
 	for i := range wraps {                  // views must change because of the disk, not because the machine is busy
 		wraps[i] = slices.Concat(wraps[i], noFailover, []string{noScrubs})
 	}
+	wraps[0] = append(wraps[0], "TANDEM_LOG_LEVEL=debug") // for awaitCompacted
 	plan.Wraps = wraps
 	c, users := startPlan(t, plan), largeUsers(600)
 	c.createAll(t, users)
@@ -83,6 +98,9 @@ func TestSlowHangingAndFailingDiskReads(t *testing.T) {
 		t.Errorf("slow reads caused %d view changes, want none", after-before)
 	}
 	c.injectReadFault(plan.Names, cluster.Rule{})
+
+	// A compaction that cannot read stops all of the node's writes, and so rightly takes it out of sync.
+	c.awaitCompacted(plan.Names[0], 2*plan.Shards/plan.Nodes)
 	for name, rule := range map[string]cluster.Rule{
 		"hang": {Action: cluster.ActHang}, "fail": {Action: cluster.ActFail, Error: syscall.EIO}} {
 		_, _, before = c.ledBy("")
