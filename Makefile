@@ -368,9 +368,9 @@ release-image: dir := bin/release-$(RELEASE)
 release-image: release-base-image ## build the last release's node image as tandem-db-released; BASE=as for base-images
 	@if grep -qsx VERSION_CODENAME=bookworm /etc/os-release; then \
 	  $(MAKE) build-release; \
-	  { printf 'ARG DEBIAN_IMAGE=debian:bookworm-slim\nFROM scratch AS build\nCOPY node /out/\n'; \
+	  { printf 'ARG DEBIAN_IMAGE=debian:bookworm-slim\nFROM scratch AS build\nCOPY node /out/\nCOPY LICENSE /out/doc/\n'; \
 	    sed -n '/^FROM $$DEBIAN_IMAGE/,$$p' $(dir)/Dockerfile.db | sed 's/librocksdb[0-9.]*/librocksdb7.8/'; } >$(dir)/bin/Dockerfile; \
-	  tar -c -C $(dir)/bin Dockerfile node | docker build -q -t tandem-db-released -; \
+	  tar -c -C $(dir)/bin Dockerfile node -C .. LICENSE | docker build -q -t tandem-db-released -; \
 	else \
 	  git archive '$(RELEASE)' | docker build -q -f Dockerfile.db -t tandem-db-released -; \
 	fi
