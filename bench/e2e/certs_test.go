@@ -97,8 +97,11 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 	fresh := func(_ context.Context, network, address string) (net.Conn, error) {
 		return tls.Dial(network, address, trust())
 	}
+	// This client trusts only the first CA, so it must keep its connection. Over HTTP/1, net/http would give that up
+	// after a stall of 50 ms.
+	lasting := &http.Transport{TLSClientConfig: trust(), ForceAttemptHTTP2: true}
 	clients := []restClient{{url: "http://" + c.plan.HTTP, name: "a", http: c.client},
-		{url: "https://" + secured, name: "b", http: &http.Client{Transport: &http.Transport{TLSClientConfig: trust()}}},
+		{url: "https://" + secured, name: "b", http: &http.Client{Transport: lasting}},
 		{url: "https://" + secured, name: "c", http: &http.Client{Transport: &http.Transport{DisableKeepAlives: true,
 			DialTLSContext: fresh}}}}
 	serials := func() string {

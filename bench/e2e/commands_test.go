@@ -92,9 +92,9 @@ func TestARunOnAClusterOfItsOwn(t *testing.T) {
 	}
 }
 
+// This runs alone, because no request may fail.
 func TestShortChaosRun(t *testing.T) {
 	slow.Test(t, "tests bench itself")
-	t.Parallel()
 	code, out := runBench(t, "chaos", "--bin", binaries, "--out", t.TempDir(), "--each", "1", "--records", "200",
 		"--rate", "150", "--quiet")
 	if code != check.ExitPass || !strings.Contains(out, "PASS") || !strings.Contains(out, "both replicas of each are equal") {

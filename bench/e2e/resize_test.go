@@ -158,10 +158,9 @@ func (c *testCluster) restartWith(i int, argv []string) {
 }
 
 // TestBenchResizeReplacesADeadNode covers replacing a dead node, which "make upgrade" and TestNodesChangeUnderTLS do
-// not.
+// not. It runs alone, because no request may fail.
 func TestBenchResizeReplacesADeadNode(t *testing.T) {
 	slow.Test(t, "tests bench itself")
-	t.Parallel()
 	out := t.TempDir()
 	code, text := runBench(t, "resize", "--steps", "replace", "--records", "300", "--rate", "100", "--rest", "300ms",
 		"--max-stall", "10s", "--out", out, "--quiet")
