@@ -234,7 +234,7 @@ storage-test: deps ## run the tests that depend on RocksDB's version; TESTFLAGS=
 # -count=1 because go test's cache does not see the sources of the binaries that these tests build.
 # Some tests run released programs. Most wait more than they compute, so more of them run at a time than there are CPUs.
 e2e: deps build-release ## run the end-to-end tests, which start real processes and take minutes; TESTFLAGS=go test flags
-	@go test -count=1 -vet=off -tags openapi -run . -parallel $$(($$(nproc) + 3)) -timeout 30m $(TESTFLAGS) ./bench/e2e
+	@go test -count=1 -vet=off -tags openapi -run . -parallel $$(($$(nproc) + 2)) -timeout 30m $(TESTFLAGS) ./bench/e2e
 
 root-test: deps ## run the tests that need root for all or part of what they check
 	@go test -count=1 -vet=off ./node/store ./cli ./bench/e2e \
