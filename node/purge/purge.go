@@ -23,6 +23,8 @@ const (
 	maxPasses    = 3
 	pruneTimeout = space.KeepLogFor + time.Minute // max wait for the old segments of the WAL to be removed
 	scanTimeout  = 15 * time.Minute               // max wait for scans to release replaced files
+	// releaseInterval is the time between two looks for those files. Each has RocksDB list its directory.
+	releaseInterval = 500 * time.Millisecond
 	// copiesTimeout is the max wait for the dropped copies to go. It allows for a question, its answer and the removal.
 	copiesTimeout = 2 * time.Duration(replica.AnswerLife)
 )
@@ -261,7 +263,10 @@ func awaitReleased(db store.DB) error {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%d replaced table files are still in use, such as %s", len(waiting), waiting[0])
 		}
-		time.Sleep(pollInterval)
+		time.Sleep(releaseInterval)
+		if err := store.RemoveOrphanedTables(db); err != nil {
+			return err
+		}
 
 		var stray []string
 		stray, err = store.StrayTables(db)

@@ -2,6 +2,8 @@ package purge
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -201,5 +203,23 @@ func TestCompareCopies(t *testing.T) {
 		if arrived != c.arrived || rebuilt != c.rebuilt {
 			t.Errorf("%s: got arrived %v, rebuilt %v; want %v, %v", name, arrived, rebuilt, c.arrived, c.rebuilt)
 		}
+	}
+}
+
+func TestAPurgeDoesNotWaitForAFileThatNothingUses(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	db, err := nodetest.OpenStore(store.Options{Data: dir, Shards: 1, CacheMB: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close(db)
+
+	orphan := filepath.Join(dir, "000002.sst") // RocksDB has passed this number
+	if err := errors.Join(os.WriteFile(orphan, nil, 0o600), awaitReleased(db)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(orphan); err == nil {
+		t.Error("the file remains")
 	}
 }

@@ -298,3 +298,47 @@ func TestACorruptStagedFileIsNoSuspect(t *testing.T) {
 		t.Errorf("got the marks %v, want none", marks)
 	}
 }
+
+func TestTheFileOfAFlushThatADropOvertakesIsRemoved(t *testing.T) {
+	t.Parallel()
+	db, _ := layeredShard(t)
+	defer Close(db)
+	countStray := func() int {
+		stray, err := StrayTables(db)
+		mustDo(t, err)
+		return len(stray)
+	}
+	isFlushing := func() bool {
+		running, _ := db.rocks.GetIntProperty("rocksdb.num-running-flushes")
+		return running > 0
+	}
+
+	// The flush is slowed down, but on a busy machine it can still win the race.
+	SetPauses(db, int64(5*time.Millisecond), 0)
+	for attempt := 0; countStray() == 0; attempt++ {
+		if attempt == 20 {
+			t.Fatal("RocksDB leaves no file behind")
+		}
+
+		f, err := createFamily(db, "dropped")
+		mustDo(t, err)
+		for n := range garbageUsers {
+			mustDo(t, db.rocks.PutCF(db.write, f.handle, garbageKey(n), noise(n, 300)))
+		}
+		mustDo(t, flushFamily(db, f, false))
+		for began := time.Now(); countStray() == 0 && time.Since(began) < time.Second; {
+			time.Sleep(time.Millisecond)
+		}
+
+		mustDo(t, dropFamily(db, f))
+		for isFlushing() {
+			time.Sleep(time.Millisecond)
+		}
+		f.handle.Destroy()
+	}
+
+	mustDo(t, RemoveOrphanedTables(db))
+	if n := countStray(); n > 0 {
+		t.Errorf("%d files remain", n)
+	}
+}

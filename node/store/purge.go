@@ -89,3 +89,18 @@ func StrayTables(db DB) ([]string, error) {
 
 	return stray, nil
 }
+
+// RemoveOrphanedTables has RocksDB delete the table files that nothing uses. A flush or a compaction leaves one behind
+// if its column family is dropped meanwhile. RocksDB searches for them only every six hours, and when deletions resume.
+func RemoveOrphanedTables(db DB) error {
+	if err := db.rocks.DisableFileDeletions(); err != nil {
+		return err
+	}
+
+	// RocksDB 9 has dropped the parameter.
+	if before9, ok := any(db.rocks).(interface{ EnableFileDeletions(force bool) error }); ok {
+		return before9.EnableFileDeletions(false)
+	}
+
+	return any(db.rocks).(interface{ EnableFileDeletions() error }).EnableFileDeletions()
+}
