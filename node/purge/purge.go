@@ -23,7 +23,7 @@ const (
 	maxPasses    = 3
 	pruneTimeout = space.KeepLogFor + time.Minute // max wait for the old segments of the WAL to be removed
 	scanTimeout  = 15 * time.Minute               // max wait for scans to release replaced files
-	// releaseInterval is the time between two looks for those files. Each has RocksDB list its directory.
+	// releaseInterval is the time between two checks for replaced files. Each makes RocksDB list its directory.
 	releaseInterval = 500 * time.Millisecond
 	// copiesTimeout is the max wait for the dropped copies to go. It allows for a question, its answer and the removal.
 	copiesTimeout = 2 * time.Duration(replica.AnswerLife)

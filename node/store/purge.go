@@ -97,7 +97,7 @@ func RemoveOrphanedTables(db DB) error {
 		return err
 	}
 
-	// RocksDB 9 has dropped the parameter.
+	// The binding for RocksDB 9 lacks the parameter force, and this must compile with either.
 	if before9, ok := any(db.rocks).(interface{ EnableFileDeletions(force bool) error }); ok {
 		return before9.EnableFileDeletions(false)
 	}
