@@ -2,6 +2,7 @@ package search
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,9 +20,19 @@ type Matcher struct {
 	steps []step
 
 	// Memory that is reused for each user.
-	key    []byte   // of the value that the current step examines
-	folded []byte   // the name and the email; empty until a step needs them
-	values []string // of the attribute that the current step examines
+	key        []byte // of the value that the current step examines, unless that is an attribute's
+	folded     []byte // the name and the email; empty until a step needs them
+	attributes []*attribute
+}
+
+// attribute is what the steps have found out about one of the user's attributes. Those that examine it in the same way
+// share it, because a filter with a hundred alternatives would otherwise parse a long array a hundred times.
+type attribute struct {
+	isRead  bool
+	inArray bool
+	values  []string
+	keys    []byte // of the first values, concatenated; each is made when a step first needs it
+	ends    []int  // where each of those keys ends
 }
 
 // step is a prepared term.
@@ -32,6 +43,8 @@ type step struct {
 	members  bool     // an array stands for its elements
 	path     []string // the keys of an attribute, each as JSON and with its colon; nil for any other field
 	key      []byte   // of the term's value, in the form in which Matches makes the keys of the field
+
+	attribute *attribute // nil for any other field
 }
 
 // rankUser is the operator of the step that sets Matcher.Rank. It holds if that is within the query's bounds.
@@ -73,6 +86,12 @@ func NewMatcher(q *Query) *Matcher {
 			for name := range strings.SplitSeq(t.Field, PathSeparator) {
 				s.path = append(s.path, name+":")
 			}
+			if i := slices.IndexFunc(m.steps, func(earlier step) bool { return readsAlike(&earlier, &s) }); i >= 0 {
+				s.attribute = m.steps[i].attribute
+			} else {
+				s.attribute = &attribute{}
+				m.attributes = append(m.attributes, s.attribute)
+			}
 		case t.Field == "id":
 			m.NeedsID = true
 		case t.Field == "email":
@@ -89,16 +108,24 @@ func NewMatcher(q *Query) *Matcher {
 	return m
 }
 
+// readsAlike reports whether two steps find the same values in a user, and make the same keys of them.
+func readsAlike(a, b *step) bool {
+	sameText := (a.Op == HasLooseText) == (b.Op == HasLooseText)
+
+	return a.Field == b.Field && a.caseless == b.caseless && a.members == b.members && sameText
+}
+
 // Matches reports whether a query selects a user. It runs for each user of a scan, so it decodes only what a step
 // examines, and reuses the memory of m. For each step it finds out whether the step holds, and then takes its jump.
 func Matches(m *Matcher, user *shard.Record) bool {
 	m.folded = m.folded[:0]
 
-	for i := 0; i < len(m.steps); {
+	matches := true
+	for i := 0; matches && i < len(m.steps); {
 		s := &m.steps[i]
 		onlyRanks := s.Op == rankUser // such a step needs the user's key, but has no test for it
 		holds := false
-		m.key = m.key[:0]
+		var key []byte // of the value that the step has examined last
 
 		switch {
 		case s.Op == Contains: // a word of the name or the email
@@ -112,44 +139,52 @@ func Matches(m *Matcher, user *shard.Record) bool {
 			if s.Field == "id" && user.ID == "" {
 				user.ID, _ = shard.KeyID(m.StoredKey)
 			}
-			m.key = appendFieldKey(m.key, s.Field, user)
+			m.key = appendFieldKey(m.key[:0], s.Field, user)
 			if s.caseless && s.Field == "email" {
 				m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, user.Email, 0)...)
 			}
-			hasValue := len(m.key) > 0
-			holds = !onlyRanks && hasValue && s.operator.test(s, m.key, "")
+			key = m.key
+			holds = !onlyRanks && len(key) > 0 && s.operator.test(s, key, "")
 
 		default: // an attribute, of whose values one must pass the test
-			member := FromKey(attributesFor(s, user), s.path[0])
-			var inArray bool
-			m.values, inArray = AppendValues(m.values[:0], member, s.path[1:], s.members)
+			a := s.attribute
+			if !a.isRead {
+				member := FromKey(attributesFor(s, user), s.path[0])
+				a.values, a.inArray = AppendValues(a.values[:0], member, s.path[1:], s.members)
+				a.isRead, a.keys, a.ends = true, a.keys[:0], a.ends[:0]
+			}
 
 			test := s.operator.test
-			lacksElement := inArray && s.Op == NotEqual // then none may pass instead
+			lacksElement := a.inArray && s.Op == NotEqual // then none may pass instead
 			if lacksElement {
 				test = equals
 			}
-			for _, value := range m.values {
+			start := 0
+			for n, value := range a.values {
 				if s.Op == Present {
 					holds = !isEmpty(value)
 				} else {
-					m.key = appendKey(m.key[:0], value)
-					if s.caseless && m.key[0] == stringKey {
-						m.key = append(m.key[:1], unique.Canonical(shard.IgnoreCase, string(m.key[1:]), 0)...)
+					if n == len(a.ends) {
+						a.keys = appendKey(a.keys, value)
+						if text := start + 1; s.caseless && a.keys[start] == stringKey {
+							a.keys = append(a.keys[:text], unique.Canonical(shard.IgnoreCase, string(a.keys[text:]), 0)...)
+						}
+						a.ends = append(a.ends, len(a.keys))
 					}
-					holds = !onlyRanks && value != "null" && test(s, m.key, value)
+					key = a.keys[start:a.ends[n]]
+					start = a.ends[n]
+					holds = !onlyRanks && value != "null" && test(s, key, value)
 				}
 				if holds {
 					break
 				}
 			}
 			holds = holds != lacksElement
-			clear(m.values) // the user may be in RocksDB's memory
 		}
 
 		if onlyRanks {
 			// The id ends a rank. It cannot lower one, so it is not decoded for a user who already comes too late.
-			m.Rank = appendRank(m.Rank[:0], m.key, m.query.Descending)
+			m.Rank = appendRank(m.Rank[:0], key, m.query.Descending)
 			if user.ID == "" && isBelow(m.Rank, m.query.Below) {
 				user.ID, _ = shard.KeyID(m.StoredKey)
 			}
@@ -162,13 +197,18 @@ func Matches(m *Matcher, user *shard.Record) bool {
 		if holds {
 			advance = s.Then
 		}
-		if advance == 0 {
-			return false
-		}
+		matches = advance > 0
 		i += int(advance)
 	}
 
-	return true
+	for _, a := range m.attributes {
+		if a.isRead {
+			clear(a.values) // the user may be in RocksDB's memory
+			a.isRead = false
+		}
+	}
+
+	return matches
 }
 
 // attributesFor returns a user's attributes as a step compares them.
