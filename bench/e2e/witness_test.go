@@ -141,11 +141,13 @@ func TestSuccessorKeepsEveryWrite(t *testing.T) {
 	c.readAll(t, slices.Concat(early, late))
 }
 
-// TestOperatorAllowsOneDisk has a leader that can fill no successor, because it has restarted.
-func TestOperatorAllowsOneDisk(t *testing.T) {
-	t.Parallel()
+// startWithDownShard returns a cluster whose shard 0 waits for a second disk, and that shard's users. Its leader can
+// fill no successor, because it has restarted.
+func startWithDownShard(t *testing.T, flags ...string) (*testCluster, []workload.User) {
+	t.Helper()
 	plan := planWithoutFailover(t, 5)
 	plan.Shards = 5
+	plan.Flags = append(plan.Flags, flags...)
 	c := startPlan(t, plan)
 	if got := c.mustTandem("allow-one-disk"); !strings.Contains(got, "nothing has changed") {
 		t.Errorf("in a healthy cluster: got %q", got)
@@ -158,7 +160,24 @@ func TestOperatorAllowsOneDisk(t *testing.T) {
 	c.kill(0)
 	c.kill(witness)
 	c.relaunch(0)
-	c.awaitAdvice("db-0 does not serve shards 0", "tandem allow-one-disk")
+
+	return c, users
+}
+
+func TestAShardThatIsDownIsHealedAtOnce(t *testing.T) {
+	t.Parallel()
+	c, users := startWithDownShard(t)
+	c.readAll(t, users)
+
+	if views, err := cluster.AskViews(c.plan.Addrs[0]); err != nil || !views[0].InSync {
+		t.Errorf("got the views %+v (error: %v), want shard 0 on two replicas", views, err)
+	}
+}
+
+func TestOperatorAllowsOneDisk(t *testing.T) {
+	t.Parallel()
+	c, users := startWithDownShard(t, "--heal-after", "never")
+	c.awaitAdvice("db-0 does not serve shards 0", "healing is off", "tandem allow-one-disk")
 
 	awaitText(t, "a user", func() (string, error) {
 		_ = c.tandemCommand("allow-one-disk").Run() // it covers only the shards that have begun to wait

@@ -48,8 +48,11 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 			What:     "no node serves shards " + strings.Trim(fmt.Sprint(unserved), "[]"),
 			Action:   unservedAction(o.Nodes, copies, majorityLost),
 		}}
+		if isHealingAll(o, unserved) {
+			outage[0].Action = "wait, or start the nodes that are dead: healing gives these shards a new replica first"
+		}
 		outage = append(outage, lossFindings(copies, verdicts, unserved)...)
-		outage = append(outage, unservedWitnessFindings(groupWitnessed(complete, onlyUnserved))...)
+		outage = append(outage, unservedWitnessFindings(groupWitnessed(complete, onlyUnserved), o.Nodes)...)
 		findings = append(findings, causedBy(causeUnserved, outage...)...)
 	}
 

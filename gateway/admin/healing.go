@@ -92,6 +92,32 @@ func healingFindings(n api.NodeOverview) []api.Finding {
 	return []api.Finding{degraded(n.Healing.Detail, fmt.Sprintf(action, n.Name))}
 }
 
+// healingOf returns the healing of the node with a name, or nil if there is none.
+func healingOf(nodes []api.NodeOverview, name string) *api.Healing {
+	if i := slices.IndexFunc(nodes, func(n api.NodeOverview) bool { return n.Name == name }); i >= 0 {
+		return nodes[i].Healing
+	}
+
+	return nil
+}
+
+// isHealingAll reports whether healing will soon end the outage of all the unserved shards: their leaders respond, and
+// their backups are being replaced, or are about to be.
+func isHealingAll(o *api.Overview, unserved []int) bool {
+	const soon = 10 // seconds
+
+	for _, s := range o.Shards {
+		h := healingOf(o.Nodes, s.Backup)
+		isDue := h != nil && (h.State == textapi.HealingRunning || (h.State == textapi.HealingPending && h.Seconds <= soon))
+		hasLeader := s.Witness != "" && !s.UsersUnknown
+		if slices.Contains(unserved, s.Shard) && !(isDue && hasLeader) {
+			return false
+		}
+	}
+
+	return true
+}
+
 // wholeRing returns the names of the nodes in ring order. The gateway's topology lacks the place of a node whose
 // replicas were rebuilt elsewhere, so the ring then comes from a node.
 func wholeRing(t *shard.Topology, reports []nodeReport) []string {

@@ -108,7 +108,7 @@ func witnessFindings(groups []witnessGroup) (findings []api.Finding) {
 }
 
 // unservedWitnessFindings explains why shards are unserved although they have a witness.
-func unservedWitnessFindings(groups []witnessGroup) (findings []api.Finding) {
+func unservedWitnessFindings(groups []witnessGroup, nodes []api.NodeOverview) (findings []api.Finding) {
 	for _, g := range groups {
 		f := api.Finding{Severity: api.HealthDown}
 
@@ -119,6 +119,9 @@ func unservedWitnessFindings(groups []witnessGroup) (findings []api.Finding) {
 		case !g.UsersUnknown: // the leader responds
 			f.What = fmt.Sprintf("%s does not serve shards %s: %s", g.Leader, g.numbers, g.Reason)
 			f.Action = secondDiskAdvice(g)
+			if h := healingOf(nodes, g.Backup); h != nil {
+				f.Action = h.Detail + ". Until then, " + f.Action
+			}
 		default:
 			f.What = fmt.Sprintf("shards %s wait for their leader %s, or for %s to take over with the writes on the "+
 				"witness %s", g.numbers, g.Leader, g.Backup, g.Witness)

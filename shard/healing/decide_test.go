@@ -202,3 +202,63 @@ func TestADrainKeepsWhatAHealingHasMoved(t *testing.T) {
 		}
 	}
 }
+
+// withDownShard returns five nodes of which 1 is dead, and so is the witness of shard 0, which is down. The watch has
+// observed that for the given time.
+func withDownShard(witness int, silent int64) (*views.State, *Watch, Survey) {
+	state, survey := withDeadNode(5)
+	state.Views[0].Witness.Node = witness
+	delete(survey.Room, 1)
+	delete(survey.Room, witness)
+
+	heard := []bool{true, false, true, true, true}
+	heard[witness] = false
+	progress := make([]Progress, len(state.Views))
+	progress[0] = Progress{Intact: true, Down: true}
+
+	w := Observe(Watch{}, heard, silent)
+	ObserveReplicas(&w, state, progress, TimingOf(30*minute), 0)
+
+	return state, &w, survey
+}
+
+// Whichever node was the witness, and whatever plan is running, the shard gets a new replica on a node that responds.
+func TestAShardThatIsDownHealsWithinSeconds(t *testing.T) {
+	without1 := []int{0, 2, 3, 4}
+	for name, prepare := range map[string]func(*views.State){
+		"no operation": func(*views.State) {},
+		"a healing":    func(s *views.State) { s.Topology = shard.Healed(s.Topology, without1, s.Views) },
+		"a drain": func(s *views.State) {
+			s.Topology = shard.Healed(s.Topology, without1, s.Views)
+			s.Topology.Operation.Healing = false
+		},
+	} {
+		for witness := 2; witness < 5; witness++ {
+			state, w, survey := withDownShard(witness, 5e9)
+			prepare(state)
+
+			timing := TimingOf(30 * minute)
+			if next, _ := Plan(state, Wanted(state, w, timing, nil), survey); next != nil {
+				state.Topology = *next
+			}
+			if m, moves := shard.NextMove(&state.Topology, state.Views[0], 0); !moves || m.To == witness {
+				t.Errorf("%s, witness %d: got the targets %v", name, witness, state.Topology.Targets[0])
+			}
+			if again, _ := Plan(state, Wanted(state, w, timing, nil), survey); again != nil {
+				t.Errorf("%s, witness %d: the plan changes again, to %+v", name, witness, again)
+			}
+			if blocked := Blocked(w, len(state.Views), timing); len(blocked) != len(state.Views)-1 || blocked[0] == 0 {
+				t.Errorf("%s, witness %d: the shards %v let others go first, want all but 0", name, witness, blocked)
+			}
+		}
+	}
+}
+
+func TestAShardThatIsDownHealsNeitherAtOnceNorIfHealingIsOff(t *testing.T) {
+	for after, silent := range map[int64]int64{30 * minute: 2e9, space.Forever: 99 * minute} {
+		state, w, survey := withDownShard(2, silent)
+		if next, _ := Plan(state, Wanted(state, w, TimingOf(after), nil), survey); next != nil {
+			t.Errorf("--heal-after %d, silent for %d ns: got the plan %+v", after, silent, next)
+		}
+	}
+}

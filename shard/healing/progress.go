@@ -13,17 +13,19 @@ import (
 type Progress struct {
 	Intact  bool    `json:"intact,omitempty"`  // the leader's replica can be copied
 	Blocked bool    `json:"blocked,omitempty"` // it cannot, or the learner does not accept it
+	Down    bool    `json:"down,omitempty"`    // it refuses requests for want of a second disk, which a new replica gives it
 	Lag     uint64  `json:"lag,omitempty"`     // writes that the backup lacks
 	Sent    float64 `json:"sent,omitempty"`    // the fraction of a snapshot that the backup was sent
 }
 
 // ProgressOf returns the progress of a leader that has the given number of records.
-func ProgressOf(r *replica.State, records, lag uint64) Progress {
+func ProgressOf(r *replica.State, records, lag uint64, now int64) Progress {
 	intact := r.Damage.Reason == "" && r.Scrub.Dispute == "" && !r.Restarted
 
 	return Progress{
 		Intact:  intact,
 		Blocked: !intact || (r.Learner != nil && replica.LearnerBlocked(r) != ""),
+		Down:    intact && !r.View.InSync && replica.LacksSecondDisk(r, now),
 		Lag:     lag,
 		Sent:    min(1, float64(r.Repair.Users)/float64(max(1, records))),
 	}
@@ -44,7 +46,11 @@ func watchMoves(w *Watch, state *views.State, progress []Progress, timing Timing
 			blocked = blocked || w.nodes[v.Backup].stalled >= timing.Stall
 		}
 
+		// During its cutover, a leader has another reason to refuse requests.
 		timers := &w.shards[s]
+		learns := t.Learners[s] != shard.NoNode
+		timers.down = !v.InSync && ((progress != nil && progress[s].Down) || (timers.down && learns))
+
 		timers.retryIn = max(0, timers.retryIn-elapsed)
 		if blocked {
 			timers.blocked = min(timing.Brief, timers.blocked+elapsed)
@@ -54,7 +60,6 @@ func watchMoves(w *Watch, state *views.State, progress []Progress, timing Timing
 
 		// Only a learner shows whether its node accepts the shard, and each one costs an epoch. So a shard that was
 		// blocked with a learner waits before it gets another.
-		learns := t.Learners[s] != shard.NoNode
 		if learns && timers.blocked == timing.Brief {
 			timers.retryIn = timing.Back / 2
 		} else if !moves || (learns && timers.blocked == 0) {
@@ -63,10 +68,16 @@ func watchMoves(w *Watch, state *views.State, progress []Progress, timing Timing
 	}
 }
 
-// Blocked returns the shards that must not hold up the moves of the others; see views.Event.
+// Blocked returns the shards that must not hold up the moves of the others; see views.Event. While a shard that is down
+// can move, all that are served count as blocked.
 func Blocked(w *Watch, shards int, timing Timing) (blocked []int) {
+	isBlocked := func(timers shardWatch) bool { return timers.blocked == timing.Brief || timers.retryIn > 0 }
+	anyDown := slices.ContainsFunc(w.shards[:shards], func(timers shardWatch) bool {
+		return timers.down && !isBlocked(timers)
+	})
+
 	for s, timers := range w.shards[:shards] {
-		if timers.blocked == timing.Brief || timers.retryIn > 0 {
+		if isBlocked(timers) || (anyDown && !timers.down) {
 			blocked = append(blocked, s)
 		}
 	}

@@ -6,7 +6,7 @@ import "time"
 type Timing struct {
 	After   int64 // how long a node may be silent or out of sync; space.Forever turns healing off
 	Alone   int64 // limits After if one of the node's shards is on one disk
-	Pressed int64 // limits After if a witness is about to give up; it still outlasts a restart
+	Pressed int64 // limits After if a shard is down, or its witness is about to give up; it still outlasts a restart
 
 	Back  int64 // how long a node that has returned must be well before it gets its replicas back
 	Stall int64 // how long a repair may go without advancing, even beyond After

@@ -34,6 +34,7 @@ type shardWatch struct {
 	mostSent float64 // the highest Progress.Sent
 	blocked  int64   // time for which it was blocked, less the time for which it was not; at most Timing.Brief
 	retryIn  int64   // time until a move that was blocked is worth another try
+	down     bool    // see Progress.Down
 }
 
 // maxDoublings limits the wait of a node that keeps falling sick to 64 times Timing.Back.

@@ -11,6 +11,7 @@ import (
 // Wish is what the time that has passed calls for.
 type Wish struct {
 	Without []int // the nodes that should have no replicas, in ring order
+	Down    []int // the shards that are down until they have a new replica
 
 	// Left has, by node, the ns until a dead or sick node joins Without, or until one that has returned leaves it.
 	Left map[int]int64
@@ -24,12 +25,18 @@ func Wanted(state *views.State, w *Watch, timing Timing, pressed []int) Wish {
 	whole := shard.Unhealed(*t).Ring
 	newlyDead := false
 
+	for s := range state.Views {
+		if w.shards[s].down && timing.After != space.Forever {
+			wish.Down = append(wish.Down, s)
+		}
+	}
+
 	for _, node := range whole {
 		n := &w.nodes[node]
 
 		// How much longer may the node be out of sync, or silent? A repair that advances is not interrupted.
-		limit := allowedAbsence(state.Views, node, timing, pressed)
-		left := max(limit-n.lagging, timing.Stall-n.stalled)
+		limit, stall := allowedAbsence(state.Views, node, timing, pressed, wish.Down)
+		left := max(limit-n.lagging, stall-n.stalled)
 		if w.Silent[node] > 0 {
 			left = min(left, limit-w.Silent[node])
 		}
@@ -82,17 +89,21 @@ func MayChange(state *views.State, w *Watch, timing Timing) bool {
 	})
 }
 
-// allowedAbsence returns how long a node may be silent or out of sync.
-func allowedAbsence(all []shard.View, node int, timing Timing, pressed []int) int64 {
-	limit := timing.After
+// allowedAbsence returns how long a node may be silent or out of sync, and how long its repair may go without advancing
+// after that. The worse the state of a shard that it has left, the shorter they are.
+func allowedAbsence(all []shard.View, node int, timing Timing, pressed, down []int) (limit, stall int64) {
+	limit, stall = timing.After, timing.Stall
 	for s, v := range all {
-		if v.Backup == node && shard.Alone(v) {
-			limit = min(limit, timing.Alone)
-		}
-		if v.Backup == node && !v.InSync && slices.Contains(pressed, s) {
+		switch {
+		case v.Backup != node || v.InSync:
+		case slices.Contains(down, s):
+			limit, stall = min(limit, timing.Pressed), min(stall, timing.Pressed)
+		case slices.Contains(pressed, s):
 			limit = min(limit, timing.Pressed)
+		case shard.Alone(v):
+			limit = min(limit, timing.Alone)
 		}
 	}
 
-	return limit
+	return limit, stall
 }

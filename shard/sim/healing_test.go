@@ -66,7 +66,7 @@ func (w *simWorld) surveyLeaders(all []shard.View, heard []bool) []healing.Progr
 		if n := w.nodes[v.Leader]; heard[v.Leader] && n.up {
 			last := n.disk.shards[s].last
 			lag := last - min(last, w.nodes[v.Backup].disk.shards[s].last)
-			progress[s] = healing.ProgressOf(n.replicas[s], uint64(n.users[s]), lag)
+			progress[s] = healing.ProgressOf(n.replicas[s], uint64(n.users[s]), lag, w.clock(n))
 		}
 	}
 
