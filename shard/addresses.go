@@ -69,3 +69,27 @@ func TakeAddress(t Topology, name, address string) (Topology, error) {
 
 	return t, nil
 }
+
+// Resident is the process that a node has last reached at a peer's address. The zero value stands for none.
+type Resident struct {
+	Member, Nonce uint64 // as in its Greeting
+	Address       string
+	Connected     bool // the connection to it is still up
+}
+
+// IsResident reports whether a process that calls is the one at its node's address. No other takes part in the cluster,
+// whatever its store and its start number (rule R125).
+func IsResident(r *Resident, member, nonce uint64) bool {
+	return member != 0 && r.Member == member && r.Nonce == nonce
+}
+
+// WhyClone returns why a node that calls must be a clone of the resident, or "" if nothing shows that.
+func WhyClone(r *Resident, caller *Greeting) string {
+	sameStore := caller.Member != 0 && StoreOf(r.Member) == StoreOf(caller.Member)
+	if !r.Connected || !sameStore || r.Nonce == caller.Nonce {
+		return ""
+	}
+
+	return fmt.Sprintf("%s already runs at %s, and this process has a copy of its data directory; stop the copy, and "+
+		"give it a --nodes without the original's addresses", caller.Name, r.Address)
+}

@@ -22,3 +22,28 @@ func TestACopyInheritsNoAddress(t *testing.T) {
 		t.Error("want addresses exactly from the first own revision on")
 	}
 }
+
+// Rule R125.
+func TestOnlyTheProcessAtANodesAddressTakesPart(t *testing.T) {
+	const store, other = 1<<40 + 1, 2<<40 + 1
+	running := Resident{Member: store, Nonce: 7, Address: "db-0:7400", Connected: true}
+	away := Resident{Member: store, Nonce: 7}
+
+	for name, c := range map[string]struct {
+		resident         Resident
+		caller           Greeting
+		takesPart, clone bool
+	}{
+		"the resident":                     {running, Greeting{Member: store, Nonce: 7}, true, false},
+		"the resident, over a broken link": {away, Greeting{Member: store, Nonce: 7}, true, false},
+		"its clone":                        {running, Greeting{Member: store, Nonce: 8}, false, true},
+		"its clone, while it restarts":     {away, Greeting{Member: store, Nonce: 8}, false, false},
+		"another store elsewhere":          {running, Greeting{Member: other, Nonce: 8}, false, false},
+		"nobody was reached":               {Resident{}, Greeting{}, false, false},
+	} {
+		takesPart, why := IsResident(&c.resident, c.caller.Member, c.caller.Nonce), WhyClone(&c.resident, &c.caller)
+		if takesPart != c.takesPart || (why != "") != c.clone {
+			t.Errorf("%s: takes part: %t; rejection: %q", name, takesPart, why)
+		}
+	}
+}

@@ -2,9 +2,11 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -92,6 +94,35 @@ func TestStaleCopyOfARunningNodeIsDetected(t *testing.T) {
 	c.start(0)
 	c.settle()
 	c.checkAllUsers(t, users)
+}
+
+// A clone has the identity of its original and as high a start number, and calls the same nodes. Even a restart of the
+// original does not let it in (rule R125).
+func TestACloneNeverDisplacesItsOriginal(t *testing.T) {
+	t.Parallel()
+	c := startPlan(t, planSmall(t, 3))
+	users := createMany(t, c, 0, 20)
+	c.stop(0)
+	copied := c.copyDataDir(0)
+
+	argv := dev.Commands(c.plan)[0]
+	argv[slices.Index(argv, "--data")+1] = copied
+	argv[slices.Index(argv, "--listen")+1] = fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+	c.start(0)
+	clone := c.launch("clone", argv)
+	defer dev.StopProcesses([]dev.Process{clone}, 0)
+	c.awaitLog(t, "clone", "db-0 already runs at "+c.plan.Addrs[0])
+	c.awaitAdvice("stop a copy of a node")
+
+	c.stop(0)
+	users = append(users, createMany(t, c, 20, 20)...)
+	c.awaitLog(t, "clone", "previously rejected peer is now accepted")
+	c.start(0)
+	c.settle()
+	c.checkAllUsers(t, users)
+	if aside, err := filepath.Glob(filepath.Join(c.plan.Dir, "db-*", cluster.AsideMark+"*")); err != nil || len(aside) > 0 {
+		t.Errorf("got the set-aside stores %v (error: %v), want none", aside, err)
+	}
 }
 
 // A node starts once with an empty directory, as if its volume were not mounted, and the new store replaces the old

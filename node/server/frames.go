@@ -239,6 +239,7 @@ func newConn(node *bus.Node, raw net.Conn, codec wire.Codec, hello *wire.Greetin
 		Peer:        other,
 		Direct:      hello.Role == shard.RoleClient,
 		Store:       member,
+		Nonce:       hello.Start.Nonce,
 		Unconfirmed: process,
 		Out:         make(chan bus.Responses, bus.MaxInFlight+bus.MaxInFlight/4),
 		Slots:       make(chan struct{}, bus.MaxInFlight),
