@@ -98,7 +98,7 @@ func classifyReply(got reply, node string) (failure, error) {
 func recordFailure(op *Operation, kind failure, cause error, node int) failure {
 	op.uncertain = op.uncertain || !failures[kind].notExecuted
 	op.rejected = op.rejected || kind == ambiguous
-	if kind == overdue {
+	if kind == overdue || kind == busy { // a busy node may have kept it in a queue
 		op.overdue++
 	}
 

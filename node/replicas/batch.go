@@ -40,6 +40,9 @@ func awaitBatch(l *loop) (inspector chan<- []bus.ReplicaInfo) {
 	case <-l.ticks:
 		addTicks(l)
 
+	case <-l.nextTurn:
+		l.nextTurn = nil
+
 	case request := <-inbox.Scans:
 		l.batch = openScan(l.wiring, l.byShard[request.Shard], request, &l.scanBuffer, l.batch)
 

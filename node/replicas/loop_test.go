@@ -1,6 +1,8 @@
 package replicas
 
 import (
+	"math"
+	"strings"
 	"testing"
 
 	"tandem/node/bus"
@@ -144,6 +146,42 @@ func TestABatchUrgesOnePingForEachGrantor(t *testing.T) {
 	for peer := 1; peer <= 2; peer++ {
 		if got := <-leases; got.Peer != peer || got.Event.Kind != lease.ResponseWaits || got.Event.At != 7 {
 			t.Errorf("got %+v, want a ping to node %d after the last read", got, peer)
+		}
+	}
+}
+
+// Rule R124. Each costly write takes about a millisecond or more, so only a few fit into a turn.
+func TestCostlyWritesLetOtherEventsPass(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0, 0)
+	w.Cluster.State.Store(&views.State{})
+	loop := bus.NewReplicaLoop()
+	r := New(replica.New(replica.Config{Peer: "db-1"}, 1), w.DB, store.Meta{}, index.Built{})
+	r.state.Known, r.state.View = true, shard.View{Epoch: 1, Backup: 1}
+	go Run(&w.Node, &bus.Replicas{ByShard: []*bus.ReplicaLoop{loop}}, Wire(w), Share{Loop: loop, Replicas: []Replica{r}})
+
+	// All writes are rejected, so that no response waits for the disk.
+	const costly = 50
+	replies := make(chan shard.Reply, costly+1)
+	large := shard.Record{ID: "large", Attributes: `{"follows":[` + strings.Repeat("10,", 5000) + `1],"n":"text"}`}
+	edits := []shard.Edit{{Op: shard.Remove, Path: `"follows"`, Value: "[7]"}, {Op: shard.Increment, Path: `"n"`, Value: "1"}}
+	var batch []*replica.Event
+	for i := range byte(costly + 1) {
+		e := &replica.Event{Kind: replica.WriteAsked, Caller: replies, Deadline: math.MaxInt64 / 2,
+			Change: shard.Change{Request: shard.RequestID{1, i}, Op: shard.Update, ID: "missing"},
+			Lookup: replica.Lookup{Began: 1}}
+		if i < costly {
+			e.Change.ID, e.Change.Edits, e.Current, e.Exists = large.ID, edits, large, true
+		}
+		batch = append(batch, e)
+	}
+	loop.Requests <- batch
+
+	for i := range costly + 1 {
+		switch reply := <-replies; {
+		case reply.Result == shard.Missing && i > costly/2:
+			t.Errorf("the small write has waited for %d costly ones", i)
+		case reply.Result != shard.Missing && reply.Result != shard.WrongType && reply.Refusal != shard.Busy:
+			t.Errorf("response %d: got %+v", i, reply)
 		}
 	}
 }
