@@ -58,7 +58,7 @@
 //   - append elements to the greeting. A sender writes the greeting of its highest version, because it does not know
 //     the peer's versions yet. An older receiver skips the elements that it does not know.
 //
-// This build supports version 12.
+// This build supports versions 12 and 13. Version 13 adds the lsn and history of an ask.
 //
 // A greeting with the role client and the range 7 to 7 is that of the manual's client, which works with every release.
 // Its frames lack these fields: authrevision, authrequired and uptime; the survey and epoch of a get; the earliest, if
@@ -121,7 +121,7 @@
 //	9     counts       -    replica → gw       counts survey
 //	10    list         -    gw → replica       shard offset after limit survey
 //	11    page         crc  replica → gw       shard users more records lastepoch lsn
-//	12    ask          -    leader → backup    shard epoch stream named
+//	12    ask          -    leader → backup    shard epoch stream named lsn history
 //	13    position     -    backup → leader    shard epoch lsn lastepoch base
 //	14    append       crc  leader → backup    shard epoch lsn applied entries befores replaced clock digests
 //	15    stored       -    backup → leader    shard epoch lsn
@@ -180,7 +180,8 @@
 //	list         requests a range of one shard's users
 //	page         response to list; further pages follow while more is true. The last page of a list
 //	             without a filter has a position in the log: that of the last write which the pages may reflect
-//	ask          starts a replication stream by asking where the backup's log ends
+//	ask          starts a replication stream by asking where the backup's log ends. To a witness, lsn and
+//	             history describe a log whose writes from earlier namings are on both replicas
 //	position     response to ask: the end of the backup's log, all of which is stored
 //	append       log entries in LSN order, starting at lsn
 //	stored       the backup has stored and synced its log up to lsn

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"testing"
 
+	"tandem/internal/capability"
 	"tandem/shard"
 	"tandem/shard/search"
 )
@@ -63,7 +64,7 @@ func samples() []*Message {
 		{Kind: Counts, ID: 5, Counts: []ShardCount{{0, 12}, {7, 1 << 33}}},
 		{Kind: List, ID: 6, Survey: 300, Shard: 2, Offset: 100000, After: []byte("u\x01k"), Limit: 100},
 		{Kind: Page, ID: 6, Shard: 2, Users: 1000, More: true, Records: []shard.Record{r, r}, LastEpoch: 4, LSN: 3},
-		{Kind: Ask, Shard: 1, Epoch: 2, Stream: 3},
+		{Kind: Ask, Shard: 1, Epoch: 2, Stream: 3, LSN: 4, History: []shard.Position{{Epoch: 1, LSN: 1}}},
 		{Kind: Position, Shard: 1, Epoch: 2, LSN: 3, LastEpoch: 1},
 		{Kind: Append, Clock: 1 << 60, Shard: 1, Epoch: 2, LSN: 3, Applied: 2,
 			Entries: []shard.Entry{created(shard.RequestID{5}, 2, 3),
@@ -125,6 +126,9 @@ func samples() []*Message {
 func sentBy(version uint64, m Message) *Message {
 	if m.Kind == Hello || m.Kind == Welcome {
 		m.Greeting.Least, m.Greeting.Most = 11, max(version, lastReleased) // as the last release has sent them
+	}
+	if m.Kind == Ask && version < capability.SharedLog {
+		m.LSN, m.History = 0, nil
 	}
 	if version > SimpleVersion {
 		return &m

@@ -23,3 +23,8 @@ const (
 	Successors         = 12 // another node can replace a witness
 	Erasures           = 12 // a shard can have erasures, which need data format 11
 )
+
+// Capabilities that the last release lacks.
+const (
+	SharedLog = 13 // a leader tells its witness what both replicas have
+)

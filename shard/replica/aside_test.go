@@ -43,10 +43,24 @@ func TestAWitnessThatMissedAnEpochSetsItsSuffixAside(t *testing.T) {
 	} {
 		next := &NewView{View: shard.View{Epoch: c.epoch, Backup: 1, InSync: true}, Tenure: shard.Tenure{Unbroken: c.unbroken}}
 		_, effects := drive(New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, Marker: 2, End: 9}}, 0),
-			Event{Kind: ViewLearnt, Now: 1, Learnt: next}, Event{Kind: SuffixDropDue})
+			Event{Kind: ViewLearnt, Now: 1, Learnt: next}, Event{Kind: SuffixDropDue, Now: 1},
+			Event{Kind: SuffixDropDue, Now: StallFor}) // the leader has not responded
 		if got := lastEffect(t, effects, Drop); !got.Aside || got.AsideKind != c.kind {
 			t.Errorf("%s: got aside %t and the kind %d", name, got.Aside, got.AsideKind)
 		}
+	}
+}
+
+// A rolling restart must leave no dropped copies, whose making would delay the next naming.
+func TestAWitnessThatMissedAnEpochErasesWhatTheLeaderHas(t *testing.T) {
+	history := []shard.Position{{Epoch: 2, LSN: 1}}
+	next := &NewView{View: shard.View{Epoch: 4, Backup: 1, InSync: true}, Tenure: shard.Tenure{Unbroken: 1}}
+
+	_, effects := drive(New(Config{Self: 2, Suffix: shard.Suffix{Named: 2, Marker: 2, End: 9, History: history}}, 0),
+		Event{Kind: StreamUp, Stream: 1}, Event{Kind: ViewLearnt, Now: 1, Learnt: next}, Event{Kind: SuffixDropDue, Now: 1},
+		Event{Kind: ServingConfirmed, Epoch: 4, LSN: 9, Now: 2, Until: 3, Snapshot: &SnapshotPart{History: history}})
+	if count(effects, Drop) != 1 || lastEffect(t, effects, Drop).Aside {
+		t.Errorf("got the effects %+v, want the suffix erased", effects)
 	}
 }
 

@@ -33,6 +33,7 @@ func onPositionRequest(r *State, e *Event) {
 		return
 	}
 	requests.Newest = request
+	requests.Shared = LogEnd{LSN: e.LSN, History: e.History}
 
 	awaitsView := !r.Known || e.Epoch > r.View.Epoch
 	awaitsRole := e.Epoch == r.View.Epoch && !HasRole(r) && !isWitness(r) // it may yet become the learner

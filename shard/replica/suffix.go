@@ -49,6 +49,9 @@ type Arrival struct {
 // HasUnusedSuffix reports whether this node is a former witness whose suffix will be deleted on SuffixDropDue.
 func HasUnusedSuffix(r *State) bool { return r.Keeping != nil && r.Keeping.EndedAt > 0 }
 
+// hasFormerSuffix reports whether a witness still has the suffix of an earlier naming, which says nothing in this one.
+func hasFormerSuffix(k *Keeping) bool { return k.Suffix.Named > 0 && k.Suffix.Named != k.Named }
+
 // adjustSuffix updates the witness's state after a view change. A suffix survives new epochs and restarts. It is
 // deleted once a view shows that the assignment it was stored for (Witness.Named) has ended (rule R42). first means
 // that this is the first view that the process has learned.
@@ -78,8 +81,8 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 		return out
 	}
 
-	// The node needs the column family for a new role, or has more in it than the suffix. So the suffix goes now.
-	fate := shard.Erase
+	// The node needs the column family for a new role, or has more in it than the suffix.
+	former, fate := k.Suffix, shard.Erase
 	if k.Aside {
 		fate = shard.SetAside
 	}
@@ -87,15 +90,40 @@ func adjustSuffix(r *State, first bool, now int64, out []Effect) []Effect {
 	switch {
 	case !stored:
 		return out
-	case nothingElse && (!isWitness(r) || fate == shard.SetAside):
+	case nothingElse && !isWitness(r):
 		r.Copy = CopyEmpty
 		return dropCopy(r, fate, out)
+	case nothingElse && fate == shard.SetAside:
+		// Setting it aside takes many syncs, for which requests would wait. The leader can usually show that there is no
+		// need (rule R123).
+		k.Suffix, k.Aside = former, true
+		return out
 	}
 
-	// Delete only the suffix, by storing an empty one.
+	return clearSuffix(k, out)
+}
+
+// clearSuffix deletes only the suffix, by storing an empty one.
+func clearSuffix(k *Keeping, out []Effect) []Effect {
 	k.Submitted++
 
 	return append(out, Effect{Kind: PersistSuffix, Suffix: &shard.Suffix{}, Serial: k.Submitted})
+}
+
+// replaceFormerSuffix makes way for the writes of a leader that has asked where the suffix ends. The former suffix is
+// erased if the request shows that both replicas have all of it. Otherwise it may be a last copy (rule R123).
+func replaceFormerSuffix(r *State, out []Effect) []Effect {
+	k, shared := r.Keeping, &r.PositionRequests.Shared
+	end := shard.Position{Epoch: shard.EpochAt(k.Suffix.History, k.Suffix.End), LSN: k.Suffix.End}
+	contained := end.LSN <= shared.LSN && shard.EpochAt(shared.History, end.LSN) == end.Epoch
+	fate := shard.FateOf(shard.Stake{InTheWay: true, Better: bothReplicas, Unmatched: !contained})
+
+	k.Suffix, k.Aside = shard.Suffix{}, false
+	if fate == shard.Erase {
+		return clearSuffix(k, out)
+	}
+
+	return dropCopy(r, fate, out)
 }
 
 // suffixFate returns what becomes of a witness's suffix if the view next ends its assignment. The result is never
@@ -269,8 +297,12 @@ func serveSuffix(r *State, now int64, out []Effect) []Effect {
 	if k.Fetcher == nil || !final || r.Damage.Reason != "" {
 		return out
 	}
-	out = append(out, Effect{Kind: SendSuffix, Caller: k.Fetcher, Epoch: r.View.Epoch, LSN: k.From,
-		Suffix: new(k.Suffix), Ages: suffixAges(k, now)})
+	sealed := k.Suffix
+	if hasFormerSuffix(k) {
+		sealed = shard.Suffix{}
+	}
+	out = append(out, Effect{Kind: SendSuffix, Caller: k.Fetcher, Epoch: r.View.Epoch, LSN: k.From, Suffix: &sealed,
+		Ages: suffixAges(k, now)})
 	k.Fetcher = nil
 
 	return out

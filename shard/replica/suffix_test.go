@@ -194,15 +194,54 @@ func TestUnusedSuffixIsDroppedLater(t *testing.T) {
 	}
 }
 
-// Rule R74. After an accepted loss, the suffix may have the only copy of its writes.
-func TestSuffixIsSetAsideWhenNamedAgainAfterALoss(t *testing.T) {
-	readmitted := Event{Kind: ViewLearnt, Now: 2, Learnt: &NewView{View: shard.View{Epoch: 3, Backup: 1, InSync: true}}}
-	namedAgain := Event{Kind: ViewLearnt, Now: 3, Learnt: &NewView{Tenure: shard.Tenure{Unbroken: 4},
-		View: shard.View{Epoch: 6, Backup: 1, Witness: shard.Witness{Node: 2, Named: 6}}}}
+// restartedAndNamedAgain returns a witness that has restarted with LSNs 1 to 3 of epoch 2, and is named in epoch 6.
+func restartedAndNamedAgain() (State, []Effect) {
+	former := shard.Suffix{Named: 2, Marker: 2, End: 3, History: []shard.Position{{Epoch: 2, LSN: 1}}}
+	tenure := shard.Tenure{Unbroken: 1}
+	named := shard.View{Epoch: 6, Backup: 1, Witness: shard.Witness{Node: 2, Named: 6}}
 
-	r, effects := drive(askedWitness(), toWitness(0, 3, 0, 1), readmitted, namedAgain)
-	if fx := lastEffect(t, effects, Drop); !fx.Aside || r.Keeping.Suffix.Named != 0 || r.Copy != CopyInUse {
-		t.Errorf("got the effect %+v and the state %+v, want the files set aside and an empty suffix", fx, r.Keeping)
+	return drive(New(Config{Self: 2, Suffix: former}, 0),
+		Event{Kind: ViewLearnt, Now: 1, Learnt: &NewView{Tenure: tenure, View: shard.View{Epoch: 5, Backup: 1, InSync: true}}},
+		Event{Kind: ViewLearnt, Now: 2, Learnt: &NewView{Tenure: tenure, View: named}})
+}
+
+// Rules R123 and R74.
+func TestAFormerSuffixIsSetAsideOnlyIfTheReplicasMayLackIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		shared LogEnd
+		aside  bool
+	}{
+		"both replicas have it":       {LogEnd{3, []shard.Position{{Epoch: 2, LSN: 1}}}, false},
+		"and later writes":            {LogEnd{9, []shard.Position{{Epoch: 2, LSN: 1}, {Epoch: 5, LSN: 4}}}, false},
+		"they lack its last write":    {LogEnd{2, []shard.Position{{Epoch: 2, LSN: 1}}}, true},
+		"another write has that LSN":  {LogEnd{9, []shard.Position{{Epoch: 2, LSN: 1}, {Epoch: 5, LSN: 3}}}, true},
+		"the leader does not tell it": {LogEnd{}, true},
+	} {
+		r, before := restartedAndNamedAgain()
+		r, effects := drive(r, Event{Kind: PositionAsked, Epoch: 6, Stream: 1, Caller: "leader", LSN: c.shared.LSN,
+			History: c.shared.History})
+
+		if count(before, Drop)+count(before, PersistSuffix) > 0 {
+			t.Errorf("%s: got the effects %+v before the leader has asked", name, before)
+		}
+		if lastEffect(t, effects, SendPosition).LSN != 0 || r.Keeping.Suffix.Named != 0 || r.Copy != CopyInUse {
+			t.Errorf("%s: got the effects %+v and the state %+v, want an empty suffix", name, effects, r.Keeping)
+		}
+		if c.aside && (!lastEffect(t, effects, Drop).Aside || count(effects, PersistSuffix) != 0) {
+			t.Errorf("%s: got the effects %+v, want the files set aside", name, effects)
+		}
+		if !c.aside && (count(effects, Drop) != 0 || lastEffect(t, effects, PersistSuffix).Suffix.Named != 0) {
+			t.Errorf("%s: got the effects %+v, want only the keys deleted", name, effects)
+		}
+	}
+}
+
+// The backup would take the old writes for all that it has missed, or find that its log has diverged from them.
+func TestAFormerSuffixIsNotFetched(t *testing.T) {
+	r, _ := restartedAndNamedAgain()
+	_, effects := drive(r, Event{Kind: SealAsked, Epoch: 6}, Event{Kind: FetchAsked, Epoch: 6, Caller: "backup"})
+	if got := lastEffect(t, effects, SendSuffix).Suffix; got.Named != 0 || got.End != 0 {
+		t.Errorf("got the suffix %+v, want none", got)
 	}
 }
 

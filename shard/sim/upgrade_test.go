@@ -10,8 +10,8 @@ import (
 	"tandem/shard/views"
 )
 
-// nextVersion is the protocol version to which the option upgrade leads. It is fictional until this build has a version
-// that the last release lacks.
+// nextVersion is the protocol version to which the option upgrade leads. It is fictional whenever this build has no
+// version that the last release lacks.
 const nextVersion = shard.OldestVersion + 1
 
 // entryRenew is an entry kind of nextVersion that exists only in the simulator. It increments a shard's
