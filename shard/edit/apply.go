@@ -170,23 +170,41 @@ func elementsOf(array string) (elements []element) {
 	tokens := jsontext.NewDecoder(bytes.NewBuffer(sorted))
 	tokens.ReadToken()
 
-	var key []byte
-	for token, err := tokens.ReadToken(); err == nil && tokens.StackDepth() > 0; token, err = tokens.ReadToken() {
-		text := token.String()
-		if token.Kind() == '0' {
-			if n, _, err := apd.NewFromString(text); err == nil && n.NumDigits() <= maxDigits {
-				n.Reduce(n)
-				text = n.String()
-			}
-		}
-		key = strconv.AppendQuote(append(key, byte(token.Kind())), text)
+	for tokens.PeekKind() != ']' && tokens.StackDepth() > 0 {
+		var e element
+		e.text, array = attributes.Next(array)
 
-		if endsElement := tokens.StackDepth() == 1; endsElement {
-			e := element{key: string(key)}
-			e.text, array = attributes.Next(array)
-			elements = append(elements, e)
-			key = key[:0]
+		// Most elements have only one spelling in normal form.
+		isInteger := len(e.text) <= maxDigits && e.text != "-0" && strings.Trim(e.text, "-0123456789") == ""
+		if isInteger || e.text[0] == '"' {
+			_ = tokens.SkipValue()
+			elements = append(elements, element{text: e.text, key: e.text})
+			continue
 		}
+
+		var key []byte
+		for token, err := tokens.ReadToken(); err == nil; token, err = tokens.ReadToken() {
+			text := token.String()
+			if token.Kind() == '"' {
+				text = strconv.Quote(text)
+			}
+			if token.Kind() == '0' {
+				if n, _, err := apd.NewFromString(text); err == nil && n.NumDigits() <= maxDigits {
+					n.Reduce(n)
+					text = n.String()
+					if digitsOf(n) <= maxDigits { // spell it like the integers above
+						text = n.Text('f')
+					}
+				}
+			}
+
+			key = append(key, text...)
+			if endsElement := tokens.StackDepth() == 1; endsElement {
+				break
+			}
+			key = append(key, ',')
+		}
+		elements = append(elements, element{text: e.text, key: string(key)})
 	}
 
 	return elements
@@ -194,17 +212,19 @@ func elementsOf(array string) (elements []element) {
 
 // combine returns the array that results from adding the given elements to the stored ones, or from removing them.
 func combine(op shard.EditOp, stored, given []element) string {
-	isGiven := make(map[string]bool, len(given))
+	isPresent := make(map[string]bool, len(given)) // has only the keys of the given elements
 	for _, e := range given {
-		isGiven[e.key] = true
+		isPresent[e.key] = false
 	}
 
-	var texts []string
-	isPresent := map[string]bool{}
+	texts := make([]string, 0, len(stored)+len(given))
 	for _, e := range stored {
-		if op == shard.Add || !isGiven[e.key] {
-			texts = append(texts, e.text)
+		_, isGiven := isPresent[e.key]
+		if isGiven {
 			isPresent[e.key] = true
+		}
+		if op == shard.Add || !isGiven {
+			texts = append(texts, e.text)
 		}
 	}
 	for _, e := range given {
