@@ -13,19 +13,21 @@ import (
 type Progress struct {
 	Intact  bool    `json:"intact,omitempty"`  // the leader's replica can be copied
 	Blocked bool    `json:"blocked,omitempty"` // it cannot, or the learner does not accept it
-	Down    bool    `json:"down,omitempty"`    // it refuses requests for want of a second disk, which a new replica gives it
+	Down    bool    `json:"down,omitempty"`    // it waits for a second disk, which a new replica would give it
 	Lag     uint64  `json:"lag,omitempty"`     // writes that the backup lacks
 	Sent    float64 `json:"sent,omitempty"`    // the fraction of a snapshot that the backup was sent
 }
 
-// ProgressOf returns the progress of a leader that has the given number of records.
-func ProgressOf(r *replica.State, records, lag uint64, now int64) Progress {
+// ProgressOf returns the progress of a leader that has the given number of records. stuck means that it has refused
+// requests for longer than a recovery takes.
+func ProgressOf(r *replica.State, records, lag uint64, stuck bool) Progress {
 	intact := r.Damage.Reason == "" && r.Scrub.Dispute == "" && !r.Restarted
+	needsOnlyDisk := intact && shard.Witnessed(r.View) && !replica.IsDoubtful(r)
 
 	return Progress{
 		Intact:  intact,
 		Blocked: !intact || (r.Learner != nil && replica.LearnerBlocked(r) != ""),
-		Down:    intact && !r.View.InSync && replica.LacksSecondDisk(r, now),
+		Down:    needsOnlyDisk && (stuck || replica.SecondDiskError(r) != ""),
 		Lag:     lag,
 		Sent:    min(1, float64(r.Repair.Users)/float64(max(1, records))),
 	}

@@ -151,7 +151,8 @@ func Matches(m *Matcher, user *shard.Record) bool {
 			if !a.isRead {
 				member := FromKey(attributesFor(s, user), s.path[0])
 				a.values, a.inArray = AppendValues(a.values[:0], member, s.path[1:], s.members)
-				a.isRead, a.keys, a.ends = true, a.keys[:0], a.ends[:0]
+				a.keys, a.ends = a.keys[:0], a.ends[:0]
+				a.isRead = true
 			}
 
 			test := s.operator.test
