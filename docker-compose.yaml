@@ -21,6 +21,7 @@
 #   TANDEM_EVENT_RETENTION              how long the nodes keep events for the change feed; they remember the last
 #                                       value, and a new cluster keeps none
 #   TANDEM_AGGREGATORS                  aggregators that serve reads; events.env sets it for the events profile
+#   TANDEM_FOUND                true    false makes empty nodes wait for "tandem init" instead of founding a cluster
 #   TANDEM_MIGRATE              false   true migrates the volumes of a release before v0.11.0; see docs/upgrade.md
 #   COMMIT                              commit that --version reports
 #   GOLANG_IMAGE, DEBIAN_IMAGE          base images; SECURITY.md explains how to pin them
@@ -88,6 +89,7 @@ x-node-settings: &node-settings
   TANDEM_INDEXES: ${TANDEM_INDEXES-email}
   TANDEM_HEAL_AFTER: ${TANDEM_HEAL_AFTER:-30m}
   TANDEM_EVENT_RETENTION: ${TANDEM_EVENT_RETENTION:-}
+  TANDEM_FOUND: ${TANDEM_FOUND:-true}
   TANDEM_MIGRATE: ${TANDEM_MIGRATE:-false}
 
 x-aggregator: &aggregator

@@ -74,6 +74,7 @@ type commands struct {
 	Changes        changesFlags              `cmd:"" help:"Print the change feed: all users, then every write."`
 	Sink           sinkFlags                 `cmd:"" help:"Publish the change feed to Kafka."`
 	Purge          purgeFlags                `cmd:"" help:"Erase deleted data from the files of all nodes."`
+	Init           initFlags                 `cmd:"" help:"Found a new cluster of empty nodes."`
 	Nodes          nodesCommands             `cmd:"" help:"List, add, drain and replace nodes."`
 	AcceptLoss     acceptLossFlags           `cmd:"" help:"Let shards that have lost writes continue from their best copies."`
 	Index          indexCommands             `cmd:"" help:"List, create and drop indexes and unique constraints."`
@@ -160,7 +161,7 @@ func commandName(field string) string {
 // commandGroups arranges the top-level commands for --help.
 var commandGroups = []struct{ title, names string }{
 	{"Commands for users", "user import export index private"},
-	{"Commands for the cluster", "status nodes purge allow-one-disk accept-loss allow-anonymous dev"},
+	{"Commands for the cluster", "init status nodes purge allow-one-disk accept-loss allow-anonymous dev"},
 	{"Commands for backups", "backup restore offsite"},
 	{"Commands for the change feed", "changes sink aggregator"},
 	{"Commands for this program", "version completion"},

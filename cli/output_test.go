@@ -27,7 +27,7 @@ func TestEveryCommandWithAResultTakesJSON(t *testing.T) {
 	t.Parallel()
 	withoutResult := []string{"sink", "aggregator", "completion"}
 	withVariable := []string{"user", "status", "purge", "nodes", "index", "private", "accept-loss", "version",
-		"allow-anonymous", "allow-one-disk"}
+		"allow-anonymous", "allow-one-disk", "init"}
 
 	for _, command := range grammar().Leaves(true) {
 		family := strings.Fields(command.Path())[0]

@@ -48,6 +48,7 @@ var guides = map[string]string{
 	"index":           "[Indexes](../queries.md#indexes)",
 	"sink":            "[Kafka](../feed.md#kafka)",
 	"purge":           "[Purge deleted users](../operations.md#purge-deleted-users)",
+	"init":            "[Found a cluster](../operations.md#found-a-cluster)",
 	"accept-loss":     "[Accept data loss](../troubleshooting.md#accept-data-loss)",
 	"allow-one-disk":  "[Witnesses](../operations.md#witnesses)",
 	"allow-anonymous": "[Tokens](../../SECURITY.md#tokens)",

@@ -49,7 +49,7 @@ func configsOf(t testing.TB) ([]config.Config, []net.Listener) {
 			t.Fatal(err)
 		}
 		configs[i] = config.Config{Name: fmt.Sprintf("db-%d", i), Listen: l.Addr().String(), Data: filepath.Join(dir, "data"),
-			Nodes: strings.Join(names, ","), Cluster: "test", Shards: testLayout.Shards,
+			Nodes: strings.Join(names, ","), Found: true, Cluster: "test", Shards: testLayout.Shards,
 			CacheMB: 8, BufferedMB: 64, BufferedPerConnMB: 8,
 			WalKeepMB: 64, WitnessMB: 64, RepairMB: 16, ScrubMB: 8, Lease: 9 * time.Second, Grace: 10 * time.Second,
 			PeerTimeout: 10 * time.Second, SlowDisk: 10 * time.Second,

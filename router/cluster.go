@@ -138,7 +138,7 @@ func formatIncarnations(slots []shard.Slot, reports map[string]clusterReport) st
 func checkCluster(set *ViewSet, incarnation [16]byte) error {
 	switch {
 	case incarnation == noCluster:
-		return classified{errors.New("the node has not joined a cluster yet"), []error{errClusterUnknown}}
+		return classified{errors.New(shard.NotJoined), []error{errClusterUnknown}}
 
 	case set.Cluster == noCluster && !set.Late:
 		return classified{errors.New("the gateway has not chosen a cluster yet"), []error{errClusterUnknown}}

@@ -4,7 +4,12 @@ import (
 	"crypto/sha1"
 	"encoding/binary"
 	"encoding/hex"
+
+	"tandem/shard/readiness"
 )
+
+// NotJoined is why a node without an incarnation serves no request.
+const NotJoined = "the node has not joined a cluster yet; " + readiness.MountOrInit
 
 // incarnationNamespace is the UUID namespace of incarnations, 6f0d6a1c-2a52-4b7e-9b0e-5d1f6e0c7a34.
 const incarnationNamespace = "\x6f\x0d\x6a\x1c\x2a\x52\x4b\x7e\x9b\x0e\x5d\x1f\x6e\x0c\x7a\x34"

@@ -86,6 +86,9 @@ func TestManifest(t *testing.T) {
 		for name := range settings.Data {
 			told = append(told, name)
 		}
+		if slices.Contains(told, "TANDEM_FOUND") {
+			t.Error("pods that have lost their volumes would found an empty cluster")
+		}
 		for _, name := range told {
 			if !strings.Contains(known, "| `"+name+"` |") {
 				t.Errorf("%s has no setting %s", program, name)

@@ -41,6 +41,9 @@ const minProcesses = 4
 // noDrain makes a gateway stop without waiting for a load balancer to drain it, since a local cluster has none.
 const noDrain = "TANDEM_DRAIN=0s"
 
+// found spares a local cluster "tandem init". It is not a flag, which the nodes of earlier releases would reject.
+const found = "TANDEM_FOUND=true"
+
 // noNotify keeps a child from telling systemd that the service in which the cluster runs has started.
 const noNotify = "NOTIFY_SOCKET="
 
@@ -73,9 +76,9 @@ func Launch(dir, name string, argv []string) (Process, error) {
 	p.Cmd.Stdout = log
 	p.Cmd.Stderr = log
 
-	// For a duplicate variable the last entry wins, so our own environment overrides threads and noDrain.
+	// For a duplicate variable the last entry wins, so our own environment overrides the first three.
 	threads := "GOMAXPROCS=" + strconv.Itoa(max(1, runtime.GOMAXPROCS(0)/minProcesses))
-	p.Cmd.Env = slices.Concat([]string{threads, noDrain}, os.Environ(), []string{runMark, noNotify})
+	p.Cmd.Env = slices.Concat([]string{threads, noDrain, found}, os.Environ(), []string{runMark, noNotify})
 	p.Cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 
 	if err := p.Cmd.Start(); err != nil {

@@ -3,7 +3,7 @@
 # This node's name in "nodes".
 name: db-0
 
-# The nodes that the cluster is created with: the same list, in the same order, on every node and gateway. After
+# The nodes of which "tandem init" founds the cluster: the same list, in the same order, on every node and gateway. After
 # "tandem nodes" has changed the cluster, this list only supplies addresses. A node added later sets "join" instead.
 nodes: db-0=10.0.0.1:7400,db-1=10.0.0.2:7400,db-2=10.0.0.3:7400
 

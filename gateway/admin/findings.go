@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"tandem/shard"
+	"tandem/shard/readiness"
 	"tandem/wire/api"
 )
 
@@ -25,6 +26,10 @@ const causeUnserved = "unserved shards"
 // diagnose returns the health of the cluster and its findings, most severe first. The survey and its verdicts are
 // needed only while a shard is down.
 func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health string, findings []api.Finding) {
+	if hasNoCluster(o.Nodes) {
+		return api.HealthDown, slices.Concat(o.Expired, noClusterFindings(o.Nodes))
+	}
+
 	health = api.HealthOK
 	findings = append([]api.Finding{}, o.Expired...) // first, because they cause the others
 	majorityLost := isMajorityLost(o.Nodes)
@@ -114,6 +119,38 @@ func diagnose(o *api.Overview, copies CopySurvey, verdicts []LossReport) (health
 		health = api.HealthDegraded
 	}
 	return health, findings
+}
+
+// hasNoCluster reports whether some node waits for the consent to found a cluster, and none that responds has one.
+func hasNoCluster(nodes []api.NodeOverview) bool {
+	waits := func(n api.NodeOverview) bool { return n.Cause == readiness.CauseNoCluster }
+	return slices.ContainsFunc(nodes, waits) && !slices.ContainsFunc(nodes, func(n api.NodeOverview) bool {
+		return n.InCluster
+	})
+}
+
+// noClusterFindings replaces all other findings, whose advice is about shards and replicas that do not exist.
+func noClusterFindings(nodes []api.NodeOverview) []api.Finding {
+	findings := []api.Finding{{Severity: api.HealthDown, Action: readiness.MountOrInit}}
+
+	var empty []string
+	for _, n := range nodes {
+		headline := n.Name + " is " + n.State + ": " + n.Reason
+		switch {
+		case n.BadCertificate:
+			findings = append(findings, degraded(headline, certificateAdvice))
+		case n.State == stateDead:
+			findings = append(findings, degraded(headline, "start it, with its data if it has any"))
+		case n.Cause == readiness.CauseNoCluster:
+			empty = append(empty, n.Name)
+		case len(n.FailingChecks) > 0: // such as a disk error, or a --found that does not count
+			check := n.FailingChecks[0]
+			findings = append(findings, degraded(n.Name+": "+check.Reason, checkAction(n, check.Name, false, true)))
+		}
+	}
+	findings[0].What = "there is no cluster, and no data on " + strings.Join(empty, ", ")
+
+	return causedBy(causeUnserved, findings...)
 }
 
 // storageFindings reports the problems of a node's disk, and of the rebuilding of its replicas. down says whether any

@@ -286,7 +286,7 @@ func TestAdviceMatchesReason(t *testing.T) {
 		nodes  int // how many of the three nodes have this status
 	}{
 		"wait: it joins":                  {readiness.NodeStatus{Joins: true}, 1},
-		"keep the data directory":         {readiness.NodeStatus{Waiting: readiness.StartRetried, DiskError: true}, 1},
+		"keep the data directory":         {readiness.NodeStatus{Waiting: readiness.StartRetried, WaitsFor: readiness.CauseDiskError}, 1},
 		"move its data directory away":    {readiness.NodeStatus{Replaced: shard.StoreReplaced}, 1},
 		"half of the nodes or more":       {readiness.NodeStatus{Joins: true}, 2},
 		"start any dead node":             {readiness.NodeStatus{Learnt: true, Damaged: []readiness.DamagedCopy{{Leads: true}}}, 1},

@@ -100,7 +100,7 @@ func addPeerReports(o *api.Overview, set *router.ViewSet, links []api.NodeHealth
 		case !links[node].Up:
 			n.State = stateSuspect
 			n.BadPath = fmt.Sprintf("this gateway cannot reach %s, although %s can: %s", n.Name,
-				strings.Join(reachedBy, ", "), links[node].Reason)
+				strings.Join(reachedBy, ", "), withoutAdvice(links[node].Reason))
 		case slowPaths>>node&1 == 1:
 			n.BadPath = "the path between this gateway and " + n.Name + " is slow or loses packets"
 		}

@@ -2,6 +2,7 @@ package rest
 
 import (
 	strictjson "encoding/json/v2"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -158,6 +159,20 @@ func acceptLoss(service *Service, c *call) response {
 			c.auditID += fmt.Sprintf(" accepted=%d", s.Shard)
 		}
 	}
+
+	return jsonResponse(result)
+}
+
+// initCluster handles POST /admin/init. The audit log gets the outcome.
+func initCluster(service *Service, c *call) response {
+	result, err := admin.Init(clusterOf(service))
+	switch {
+	case errors.Is(err, admin.ErrNotNew):
+		return problem(api.CodeChangeRefused, err.Error())
+	case err != nil:
+		return problem(api.CodeUnavailable, err.Error())
+	}
+	c.auditID = fmt.Sprintf("founded=%t", result.Founded)
 
 	return jsonResponse(result)
 }

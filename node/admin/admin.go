@@ -83,6 +83,8 @@ var commands = []command{
 		help: "erases deleted users from this node's files; choose any id, and repeat it to see progress"},
 
 	// The cluster's nodes.
+	{name: "INIT", usage: "INIT", who: gatewayRole, when: always, tool: "tandem init", run: handleInit,
+		help: "has the first node found a new cluster, if all nodes respond and are empty now"},
 	{name: "NODES", usage: "NODES", who: anyRole, when: onceStarted, long: true, run: handleNodes,
 		help: "the cluster's nodes, and any operation that adds, drains or replaces one"},
 	{name: "MOVES", usage: "MOVES", who: anyRole, when: always, run: handleMoves,

@@ -1,6 +1,7 @@
 package startup
 
 import (
+	"log/slog"
 	"time"
 
 	"tandem/internal/host"
@@ -10,6 +11,7 @@ import (
 	"tandem/node/wal"
 	"tandem/shard"
 	"tandem/shard/lag"
+	"tandem/shard/readiness"
 	"tandem/shard/views"
 	"tandem/wire/peer"
 )
@@ -19,7 +21,7 @@ const (
 	waitLogInterval = 5 * time.Second        // time between two log messages while waiting for the peers
 )
 
-// peerHandshake is a handshake received from a node.
+// peerHandshake is a handshake received from a node. The greeting is empty if the node did not respond.
 type peerHandshake struct {
 	node     int
 	greeting shard.Greeting
@@ -57,18 +59,29 @@ func awaitBootstrap(wiring *bus.Wiring, log wal.Log, founder bool, handshakes <-
 	ticker := time.NewTicker(waitLogInterval)
 	defer ticker.Stop()
 
+	self := views.Newcomer{Member: wiring.Member}
+	var asker chan<- views.Bootstrap // the command INIT, whose consent lasts for one decision
+
 	for {
+		self.Consent = wiring.Config.Found || asker != nil
 		decision := views.Bootstrap{Reason: "the nodes in --join do not list this node as a member yet; " +
 			"run: tandem nodes add, or replace if one is dead"}
 		if founder {
-			decision = views.DecideBootstrap(layout, wiring.Member, greetings)
+			decision = views.DecideBootstrap(layout, self, greetings)
+		}
+		self.SawAllEmpty = self.SawAllEmpty || decision.AllEmpty
+		if asker != nil {
+			asker <- decision
+			asker = nil
+		} else {
+			wiring.Bootstrap.Store(&decision)
 		}
 
 		roster := wiring.Roster.Load()
 		slot := shard.SlotOf(roster.Slots, wiring.Config.Name)
 		switch {
 		// A roster with a revision proves that the cluster exists, whatever the greetings suggest.
-		case roster.Revision > 0 && slot != shard.NoNode:
+		case roster.Revision > 0 && slot != shard.NoNode && !self.SawAllEmpty:
 			wiring.Log.Info("joining a cluster whose nodes have changed", "number", slot)
 			return nil, log, nil
 
@@ -94,13 +107,25 @@ func awaitBootstrap(wiring *bus.Wiring, log wal.Log, founder bool, handshakes <-
 				greetings[h.node] = h.greeting
 			}
 		case <-wiring.Membership.Changed:
+		case asker = <-wiring.Init:
 		case <-ticker.C:
-			wiring.Log.Info("waiting for the other nodes before creating or joining the cluster", "reason", decision.Reason)
+			logWait(wiring.Log, decision)
 		}
 	}
 }
 
-// pollPeer dials a peer repeatedly and forwards its handshakes, until done is closed.
+// logWait logs why a store neither founds nor joins a cluster yet.
+func logWait(log *slog.Logger, decision views.Bootstrap) {
+	if remedy := readiness.Remedy(decision.Cause); remedy != "" {
+		log.Warn("this node is empty, and serves nobody", "reason", decision.Reason, "action", remedy)
+		return
+	}
+
+	log.Info("waiting for the other nodes before creating or joining the cluster", "reason", decision.Reason)
+}
+
+// pollPeer dials a peer repeatedly and forwards its handshakes, until done is closed. It reports failures too, because
+// a node that was empty may have stopped to get its volume back.
 func pollPeer(node *bus.Node, dial *links.DialWiring, other int, handshakes chan<- peerHandshake,
 	done <-chan struct{}) {
 	mine := func() shard.Greeting { return bus.Handshake(node) }
@@ -108,13 +133,16 @@ func pollPeer(node *bus.Node, dial *links.DialWiring, other int, handshakes chan
 	for {
 		route := peer.RouteTo(dial.Book, shard.Slot{Name: node.Members[other].Name})
 		c := peer.Dial(route.Names, timeout, mine, route.Name, node.Certs)
+		heard := peerHandshake{node: other}
 		if links.RecordDial(node, dial, route, c) == nil {
 			c.Raw.Close()
-			select {
-			case handshakes <- peerHandshake{node: other, greeting: c.Theirs}:
-			case <-done:
-				return
-			}
+			heard.greeting = c.Theirs
+		}
+
+		select {
+		case handshakes <- heard:
+		case <-done:
+			return
 		}
 
 		if host.Await(done, pollInterval) {

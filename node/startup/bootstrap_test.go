@@ -34,6 +34,7 @@ func TestViewServicesAgree(t *testing.T) {
 			t.Fatal(members[i], err)
 		}
 		wirings[i].Member = members[i]
+		wirings[i].Config.Found = true
 	}
 	founded := make(chan []views.SavedEntry, 3)
 	heard := make([]chan peerHandshake, 3)
@@ -158,6 +159,49 @@ func TestViewServicesAgree(t *testing.T) {
 	}
 }
 
+// A refused INIT must not found the cluster later, and a node that has stopped responding no longer counts as empty.
+func TestConsentLastsForOneDecision(t *testing.T) {
+	wiring := nodetest.Wiring(t, t.TempDir(), shard.Layout{Nodes: 3, Shards: 6}, 0)
+	wiring.Member = shard.MemberID(0, uuid.New())
+	log := nodetest.BeginWAL(t, wiring)
+	heard := make(chan peerHandshake)
+	founded := make(chan int, 1)
+	go func() {
+		saved, _, _ := awaitBootstrap(wiring, log, true, heard)
+		founded <- len(saved)
+	}()
+
+	hear := func(node int, greeting shard.Greeting) {
+		select {
+		case heard <- peerHandshake{node, greeting}:
+		case <-founded:
+			t.Fatal("the wait has ended without consent")
+		}
+	}
+	empty := func(node int) shard.Greeting {
+		return shard.Greeting{Member: shard.MemberID(node, uuid.New()), Most: wire.Most}
+	}
+	founds := func() bool {
+		decided := make(chan views.Bootstrap, 1)
+		wiring.Init <- decided
+		return (<-decided).Members != nil
+	}
+
+	hear(1, empty(1))
+	if founds() {
+		t.Fatal("founded without node 2")
+	}
+	hear(2, empty(2))
+	hear(2, shard.Greeting{})
+	if founds() {
+		t.Fatal("founded although node 2 has stopped")
+	}
+	hear(2, empty(2))
+	if !founds() || <-founded == 0 {
+		t.Error("not founded, although all nodes are empty")
+	}
+}
+
 // A node serves handshakes between Open and Load, and they must already name its cluster. Otherwise two nodes that have
 // lost their data could found a new cluster with it.
 func TestAStoreNamesItsClusterBeforeItIsLoaded(t *testing.T) {
@@ -184,7 +228,7 @@ func TestAStoreNamesItsClusterBeforeItIsLoaded(t *testing.T) {
 		t.Fatalf("got %d entries and the error %v", len(saved), err)
 	}
 	greetings := []shard.Greeting{1: {Member: newMember(1)}, 2: bus.Handshake(&wiring.Node)}
-	if got := views.DecideBootstrap(l, newMember(0), greetings); !got.Join {
+	if got := views.DecideBootstrap(l, views.Newcomer{Member: newMember(0), Consent: true}, greetings); !got.Join {
 		t.Errorf("an empty node 0 decides %+v, want it to join", got)
 	}
 }

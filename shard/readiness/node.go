@@ -15,7 +15,7 @@ var NodeCheckNames = [...]string{dataCheck, viewsCheck, diskCheck, shardsCheck, 
 type NodeStatus struct {
 	Founding   bool              // the new cluster has yet to create the unique constraints that it starts with
 	Waiting    string            // why the node's loops are not running yet; "" once they are
-	DiskError  bool              // a disk error is the reason for Waiting
+	WaitsFor   Cause             // the code of Waiting, if it has one
 	Learnt     bool              // the node is a Raft member, and has learned the views since it started
 	Leader     bool              // the node knows a Raft leader
 	Silent     string            // why the node has suspended its leases, or that its disk hangs; "" if neither
@@ -36,19 +36,33 @@ const (
 	CauseDiskError Cause = "disk_error" // a disk error keeps the node from starting
 	CauseReplaced  Cause = "replaced"   // another store has taken the place of the node's
 	CauseNoMember  Cause = "no_member"  // the node's store has yet to join
+	CauseNoCluster Cause = "no_cluster" // the node is empty, has found no cluster, and has no consent to found one
+	CauseNoVolume  Cause = "no_volume"  // the node is empty, as all were until another got its data back
 )
 
 // CauseOf returns the code that a node sends beside its checks, or "" if none applies.
 func CauseOf(p NodeStatus) Cause {
 	switch {
-	case p.DiskError:
-		return CauseDiskError
+	case p.WaitsFor != "":
+		return p.WaitsFor
 	case p.Drained: // it was meant to leave, so neither of the following is a fault
 		return ""
 	case p.Replaced != "":
 		return CauseReplaced
 	case p.Joins:
 		return CauseNoMember
+	}
+
+	return ""
+}
+
+// Remedy returns what an operator must do for an empty node that waits, or "" for any other cause.
+func Remedy(cause Cause) string {
+	switch cause {
+	case CauseNoCluster:
+		return MountOrInit
+	case CauseNoVolume:
+		return MountOrRestart
 	}
 
 	return ""
@@ -64,8 +78,13 @@ func NodeChecks(p NodeStatus) []Check {
 		peers = append(peers, peer+": "+p.Refused[peer])
 	}
 
+	waiting := p.Waiting
+	if remedy := Remedy(p.WaitsFor); remedy != "" {
+		waiting += "; " + remedy
+	}
+
 	return []Check{
-		{Name: dataCheck, Reason: p.Waiting},
+		{Name: dataCheck, Reason: waiting},
 		{Name: viewsCheck, Reason: describeMembership(p)},
 		{Name: diskCheck, Reason: p.Silent},
 		{Name: shardsCheck, Reason: describeNotServing(p.NotServing)},

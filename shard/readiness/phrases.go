@@ -14,3 +14,10 @@ const (
 	CannotTakeOver = "cannot take over shards"
 	StartRetried   = "it is running, but a disk error keeps it from starting"
 )
+
+// What an operator must do about CauseNoCluster and CauseNoVolume.
+const (
+	MountOrInit = "if no node has data, either the volumes are missing: mount them and restart the nodes; or the " +
+		"cluster is new: start all nodes and run `tandem init`"
+	MountOrRestart = "mount this node's volume and restart it; only if its data is lost, restart it as it is"
+)

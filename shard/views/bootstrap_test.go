@@ -1,10 +1,12 @@
 package views
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
 	"tandem/shard"
+	"tandem/shard/readiness"
 )
 
 func TestDecideBootstrap(t *testing.T) {
@@ -12,6 +14,7 @@ func TestDecideBootstrap(t *testing.T) {
 	a, b, c := memberID(0, 1), memberID(1, 2), memberID(2, 3)
 	founders := []uint64{a, b, c}
 	silent := shard.Greeting{}
+	const waitsFor = "it has no data, and is waiting for nodes [%s] of --nodes, counted from 0"
 
 	cases := []struct {
 		name  string
@@ -20,15 +23,15 @@ func TestDecideBootstrap(t *testing.T) {
 		want  Bootstrap
 	}{
 		{name: "no node responds", self: a, heard: []shard.Greeting{silent, silent, silent},
-			want: Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [1 2]"}},
+			want: Bootstrap{Reason: fmt.Sprintf(waitsFor, "1 2")}},
 		{name: "one is missing", self: a, heard: []shard.Greeting{{Member: a}, {Member: b}, silent},
-			want: Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [2]"}},
+			want: Bootstrap{Reason: fmt.Sprintf(waitsFor, "2")}},
 		{name: "the wrong node responds", self: a, heard: []shard.Greeting{silent, {Member: c}, {Member: c}},
-			want: Bootstrap{Reason: "a new cluster needs all 3 nodes; waiting for nodes [1]"}},
+			want: Bootstrap{Reason: fmt.Sprintf(waitsFor, "1")}},
 		{name: "all respond", self: a, heard: []shard.Greeting{silent, {Member: b}, {Member: c}},
 			want: Bootstrap{Members: founders}},
 		{name: "all respond, but node 0 decides", self: b, heard: []shard.Greeting{{Member: a}, silent, {Member: c}},
-			want: Bootstrap{Reason: "all nodes have responded; waiting for node 0 to bootstrap the cluster"}},
+			want: Bootstrap{Reason: "all nodes respond, and none has data; --found counts only on the first node of --nodes"}},
 		{name: "bootstrapped while it was away", self: c,
 			heard: []shard.Greeting{{Member: a, Founders: founders}, silent, silent}, want: Bootstrap{Members: founders}},
 		{name: "node 0 forgot its bootstrap before it was stored", self: a,
@@ -48,7 +51,7 @@ func TestDecideBootstrap(t *testing.T) {
 
 	for _, k := range cases {
 		t.Run(k.name, func(t *testing.T) {
-			got := DecideBootstrap(l, k.self, k.heard)
+			got := DecideBootstrap(l, Newcomer{Member: k.self, Consent: true}, k.heard)
 
 			if !slices.Equal(got.Members, k.want.Members) {
 				t.Errorf("got founders %x, want %x", got.Members, k.want.Members)
@@ -60,6 +63,41 @@ func TestDecideBootstrap(t *testing.T) {
 				t.Errorf("got reason %q, want %q", got.Reason, k.want.Reason)
 			}
 		})
+	}
+}
+
+func TestEmptyNodesWaitForConsent(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 6}
+	members := []uint64{memberID(0, 1), memberID(1, 2), memberID(2, 3)}
+	empty := []shard.Greeting{{Member: members[0]}, {Member: members[1]}, {Member: members[2]}}
+
+	for node, member := range members {
+		got := DecideBootstrap(l, Newcomer{Member: member}, empty)
+		if got.Members != nil || got.Join || !got.AllEmpty || got.Cause != readiness.CauseNoCluster {
+			t.Errorf("node %d: got %+v, want it to wait for an operator", node, got)
+		}
+	}
+	if got := DecideBootstrap(l, Newcomer{Member: members[0]}, []shard.Greeting{{}, empty[1], {}}); got.AllEmpty {
+		t.Errorf("beside a silent node: got %+v", got)
+	}
+}
+
+func TestAStoreThatHasWaitedReplacesNoOther(t *testing.T) {
+	l := shard.Layout{Nodes: 3, Shards: 6}
+	founders := []uint64{memberID(0, 1), memberID(1, 2), memberID(2, 3)}
+	mounted := shard.Greeting{Member: founders[0], Founders: founders}
+	resized := shard.Greeting{Member: founders[0], Roster: shard.Roster{Revision: 1}}
+
+	for _, g := range []shard.Greeting{mounted, resized} {
+		got := DecideBootstrap(l, Newcomer{Member: memberID(1, 9), SawAllEmpty: true}, []shard.Greeting{g, {}, {}})
+		if got.Members != nil || got.Join || got.Cause != readiness.CauseNoVolume {
+			t.Errorf("beside %+v: got %+v, want it to wait for its volume", g, got)
+		}
+	}
+
+	founder := Newcomer{Member: founders[1], SawAllEmpty: true}
+	if got := DecideBootstrap(l, founder, []shard.Greeting{mounted, {}, {}}); !slices.Equal(got.Members, founders) {
+		t.Errorf("a founder: got %+v, want it to adopt the choice of node 0", got)
 	}
 }
 
@@ -104,7 +142,7 @@ func TestFoundersAgreeOnTheInitialState(t *testing.T) {
 	} {
 		t.Run(k.name, func(t *testing.T) {
 			greetings := []shard.Greeting{{}, {Member: b, Most: shard.NewestVersion}, {Member: c, Most: k.most}}
-			first := DecideBootstrap(l, a, greetings)
+			first := DecideBootstrap(l, Newcomer{Member: a, Consent: true}, greetings)
 			entries := FoundingEntries(l, first)
 			service, err := Load(Process{Member: a, Most: shard.NewestVersion}, l, DefaultTiming, entries, 0)
 			if err != nil {
@@ -120,7 +158,7 @@ func TestFoundersAgreeOnTheInitialState(t *testing.T) {
 			}
 
 			founder := shard.Greeting{Member: a, Founders: first.Members, Incarnation: state.Incarnation}
-			follower := DecideBootstrap(l, b, []shard.Greeting{founder, {}, {}})
+			follower := DecideBootstrap(l, Newcomer{Member: b}, []shard.Greeting{founder, {}, {}})
 			if !sameEntries(entries, FoundingEntries(l, follower)) {
 				t.Error("a follower's initial state differs from node 0's")
 			}
@@ -150,7 +188,7 @@ func TestALateFounderAdoptsTheStateOfAnOldCluster(t *testing.T) {
 
 	for _, old := range []Bootstrap{{Members: members}, {Members: members, Tagged: true}} {
 		founder := shard.Greeting{Member: members[0], Founders: members, Incarnation: initialState(l, old).Incarnation}
-		adopted := DecideBootstrap(l, members[1], []shard.Greeting{founder, {}, {}})
+		adopted := DecideBootstrap(l, Newcomer{Member: members[1]}, []shard.Greeting{founder, {}, {}})
 		if !sameEntries(FoundingEntries(l, old), FoundingEntries(l, adopted)) {
 			t.Errorf("%+v: got the initial state of %+v", old, adopted)
 		}

@@ -144,3 +144,11 @@ type NodeSpace struct {
 	NeededBytes uint64  `json:"neededBytes"`         // Bytes plus the WAL and a reserve
 	FreeBytes   *uint64 `json:"freeBytes,omitempty"` // nil if the node is not reachable
 }
+
+// InitPath is the route that founds a cluster.
+const InitPath = "/admin/init"
+
+// Init is the response of InitPath.
+type Init struct {
+	Founded bool `json:"founded"` // false if the cluster existed already
+}

@@ -116,6 +116,7 @@ type NodeOverview struct {
 	// Only the findings use these.
 	Events     EventSpace      `json:"-"`
 	Cause      readiness.Cause `json:"-"`
+	InCluster  bool            `json:"-"` // it responds, and knows which cluster it belongs to
 	LeftOut    bool            `json:"-"` // a recovery has left the node out, and no new store of it has joined
 	Forked     bool            `json:"-"` // it was left out by a majority with a stale copy instead
 	Mismatches []shard.Misfit  `json:"-"` // of the handshakes that are being rejected
