@@ -113,6 +113,9 @@ func PrintStatus(out io.Writer, o api.Overview) {
 
 	printNodes(out, o)
 	printAggregators(out, o.Aggregators)
+	if o.Protocol > 0 {
+		printField(out, "PROTOCOL", fmt.Sprintf("%d is active", o.Protocol))
+	}
 	printField(out, "SHARDS", replicasSummary(o.Shards))
 	printList(out, "OUT OF SYNC", describeOutOfSync(o.Shards))
 	printList(out, "REPAIRS", describeRepairs(o.Nodes))

@@ -1,11 +1,13 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
 
 	"tandem/cli/dev"
+	"tandem/shard"
 )
 
 func TestEmptyNodesFoundAClusterOnlyAfterInit(t *testing.T) {
@@ -52,6 +54,7 @@ func TestEmptyNodesFoundAClusterOnlyAfterInit(t *testing.T) {
 	if got := c.mustTandem("init", "--timeout", patience.String()); !strings.Contains(got, "nothing has changed") {
 		t.Fatalf("the second init: got %q", got)
 	}
+	c.awaitAdvice(fmt.Sprintf("PROTOCOL  %d is active", shard.NewestVersion))
 
 	// All nodes restart without their volumes.
 	c.killNodes()

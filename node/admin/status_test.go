@@ -92,7 +92,7 @@ func startWithEverySection(t *testing.T, w *bus.Wiring) {
 	w.CPU.Store(&textapi.CPU{Quota: 0.5, ThrottledSecondsAgo: []int64{1}, BulkShare: 0.25, RestedMs: 9})
 	w.Purges.Status.Store(&textapi.PurgeStatus{PurgedUpTo: time.Unix(0, 0).UTC(), Step: "a step", Error: "an error"})
 
-	state := views.State{Index: 12, Members: []uint64{w.Member, 8, shard.PlaceholderMember(2, 4)}}
+	state := views.State{Index: 12, Version: 12, Members: []uint64{w.Member, 8, shard.PlaceholderMember(2, 4)}}
 	state.Topology.Zones = shard.Zones{"west", "east", "north"}
 	w.Cluster.State.Store(&state)
 	start(w, bus.ViewsReport{State: state, Learnt: true, Lead: shard.PlaceholderMember(1, 4), Term: 3}, 1)

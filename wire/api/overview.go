@@ -55,6 +55,9 @@ type Overview struct {
 
 	OneReplica *OneReplicaOverview `json:"oneReplica,omitempty"` // nil if no node reports this measurement
 
+	// Protocol is the cluster's active protocol, on which a rollback depends, or 0 if no node reports it.
+	Protocol uint64 `json:"protocol,omitempty"`
+
 	// ClockSkew is how many seconds the gateway's wall clock is ahead of the median of the nodes', or 0 if it is close.
 	ClockSkew int64 `json:"clockSkewSeconds,omitempty"`
 
