@@ -13,8 +13,11 @@ import (
 // ErrName means that no address is known for a host name.
 var ErrName = errors.New("no address")
 
-// ErrTaken is passed to Tell if a process of another cluster responded.
-var ErrTaken = errors.New("the address belongs to another cluster")
+// ErrRejected is passed to Tell if a process responded, but one side rejected the other.
+var ErrRejected = errors.New("rejected")
+
+// ErrTaken is the ErrRejected of a process of another cluster.
+var ErrTaken = fmt.Errorf("%w: the address belongs to another cluster", ErrRejected)
 
 // Lookup resolves a host name to its addresses.
 type Lookup func(ctx context.Context, name string) ([]netip.Addr, error)
@@ -24,7 +27,7 @@ type Lookup func(ctx context.Context, name string) ([]netip.Addr, error)
 type Names struct {
 	host, port string
 	lookup     Lookup
-	// requests carries the calls of Next and Confirm. It is nil if the address needs no lookup; host then has the whole
+	// requests carries the queries for an address. It is nil if the address needs no lookup; host then has the whole
 	// address, including the port.
 	requests chan chan<- choice
 	dials    chan dialResult
@@ -32,9 +35,10 @@ type Names struct {
 
 // choice is the address to dial, or the reason why none is known.
 type choice struct {
-	current []netip.Addr // see currentAddrs
-	addr    netip.Addr
-	err     error
+	current   []netip.Addr // see currentAddrs
+	rejecting netip.Addr   // see route.Rejecting
+	addr      netip.Addr
+	err       error
 }
 
 type dialResult struct {
@@ -72,7 +76,13 @@ func AskNameServer(ctx context.Context, name string) ([]netip.Addr, error) {
 }
 
 // Next returns the address to dial next. If none is known yet, it waits up to timeout. Errors wrap ErrName.
-func (n Names) Next(timeout time.Duration) (string, error) {
+func (n Names) Next(timeout time.Duration) (string, error) { return choose(n, timeout, false) }
+
+// Responding is like Next, but stays with an address that DNS gives and that rejects the dials. A query without a
+// handshake can learn there what is wrong, while the dials go on trying the other addresses.
+func (n Names) Responding(timeout time.Duration) (string, error) { return choose(n, timeout, true) }
+
+func choose(n Names, timeout time.Duration, preferRejecting bool) (string, error) {
 	if n.host == "" {
 		return "", fmt.Errorf("%w: add the node to --nodes", ErrName)
 	}
@@ -87,6 +97,9 @@ func (n Names) Next(timeout time.Duration) (string, error) {
 	case c := <-reply:
 		if c.err != nil {
 			return "", fmt.Errorf("%w: %w", ErrName, c.err)
+		}
+		if preferRejecting && slices.Contains(c.current, c.rejecting) {
+			c.addr = c.rejecting
 		}
 		return net.JoinHostPort(c.addr.String(), n.port), nil
 	case <-time.After(timeout):
@@ -152,7 +165,7 @@ func RunNames(ctx context.Context, n Names) {
 
 		// Respond to the waiting callers of Next as soon as an address is known or a lookup has failed.
 		if addr, ok := nextAddr(r); ok || r.Err != nil {
-			c := choice{addr: addr, current: currentAddrs(r)}
+			c := choice{addr: addr, current: currentAddrs(r), rejecting: r.Rejecting}
 			if !ok {
 				c.err = r.Err
 			}
@@ -203,6 +216,7 @@ type route struct {
 	Resolved   []netip.Addr // addresses from the newest successful lookup, in the order returned
 	ResolvedAt time.Time    // when that lookup finished
 	LastGood   netip.Addr   // where the peer was last reached; zero if never
+	Rejecting  netip.Addr   // an address in DNS whose latest dial was rejected; zero once any dial has succeeded
 	Failed     []netip.Addr // addresses that failed since the last successful dial, oldest failure first
 	LastLookup time.Time    // when the latest lookup started
 	Started    int          // number of lookups started, which is also the sequence number of the latest
@@ -250,19 +264,33 @@ func nextAddr(r route) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// recordDial records the result of dialing addr. It forgets a remembered address that another cluster has taken.
+// recordDial records the result of dialing addr. It forgets a remembered address that another cluster has taken, or
+// that has failed while a process responds at the address in DNS.
 func recordDial(r route, addr netip.Addr, err error) route {
 	if err == nil {
 		r.LastGood = addr
-		r.Failed = nil
+		r.Failed, r.Rejecting = nil, netip.Addr{}
 		return r
 	}
 
 	isDialed := func(a netip.Addr) bool { return a == addr }
 	r.Failed = append(slices.DeleteFunc(slices.Clone(r.Failed), isDialed), addr)
 
+	if r.Rejecting == addr {
+		r.Rejecting = netip.Addr{}
+	}
+
+	current := currentAddrs(r)
+	switch {
+	// The peer has moved. Timeouts at its former address would hide why it rejects this process.
+	case errors.Is(err, ErrRejected) && slices.Contains(current, addr):
+		r.Rejecting = addr
+		if slices.Contains(r.Failed, r.LastGood) && !slices.Contains(current, r.LastGood) {
+			r.LastGood = netip.Addr{}
+		}
+
 	// The other cluster would report every further dial as a problem of its own.
-	if errors.Is(err, ErrTaken) && !slices.Contains(currentAddrs(r), addr) {
+	case errors.Is(err, ErrTaken):
 		r.Resolved = slices.DeleteFunc(slices.Clone(r.Resolved), isDialed)
 		if r.LastGood == addr {
 			r.LastGood = netip.Addr{}

@@ -227,12 +227,41 @@ func TestDialOrder(t *testing.T) {
 			[]string{"10.0.0.3", "10.0.0.1", "10.0.0.3"}},
 		{"where it is reached anew counts, not where it was", recordDial(moved, addrs("10.0.0.2")[0], nil),
 			[]string{"10.0.0.2", "10.0.0.2"}},
+		{"a rejection at the new address ends the dials of a silent old one",
+			recordDial(lookedUp(down, nil, "10.0.0.2"), addrs("10.0.0.2")[0], ErrTaken), []string{"10.0.0.2", "10.0.0.2"}},
+		{"but not of one that has yet to fail, because DNS may be outdated",
+			recordDial(moved, addrs("10.0.0.2")[0], ErrTaken), []string{"10.0.0.1", "10.0.0.2"}},
 	}
 	for _, c := range cases {
 		if got, _ := failures(c.r, len(c.want)); !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, expected %v", c.name, got, c.want)
 		}
 	}
+}
+
+func TestQueriesStayWithTheAddressThatRejectsDials(t *testing.T) {
+	names := NewNames("db-0.test:7400", func(context.Context, string) ([]netip.Addr, error) {
+		return addrs("10.0.0.1", "10.0.0.2"), nil
+	})
+	go RunNames(t.Context(), names)
+	const first, second = "10.0.0.1:7400", "10.0.0.2:7400"
+	expect := func(dial, query string) {
+		t.Helper()
+		next, _ := names.Next(testTimeout)
+		responding, _ := names.Responding(testTimeout)
+		if next != dial || responding != query {
+			t.Fatalf("got %s for dials and %s for queries, want %s and %s", next, responding, dial, query)
+		}
+	}
+
+	expect(first, first)
+	names.Tell(first, ErrRejected)
+	expect(second, first)
+	names.Tell(first, errors.New("refused"))
+	expect(second, second)
+	names.Tell(first, ErrRejected)
+	names.Tell(second, nil)
+	expect(second, second)
 }
 
 // TestNewestLookupWins checks that an older lookup is ignored if it finishes after a newer one.

@@ -60,7 +60,7 @@ func Dial(names host.Names, timeout time.Duration, greeting func() shard.Greetin
 	o := cmp.Or(options...)
 	raw, err := connect(address, timeout, nodeName, source, o)
 	if err != nil {
-		names.Tell(address, err)
+		names.Tell(address, verdictOf(err))
 		return Conn{Err: err}
 	}
 
@@ -74,13 +74,7 @@ func Dial(names host.Names, timeout time.Duration, greeting func() shard.Greetin
 		conn, err = handshake(raw, timeout, mine, nodeName)
 	}
 
-	// Tell names how the address fared. If another cluster has responded, the address is no longer the node's.
-	told := err
-	mismatch, _ := errors.AsType[MisfitError](err)
-	if mismatch.In == shard.OtherCluster || mismatch.In == shard.OtherIncarnation {
-		told = host.ErrTaken
-	}
-	names.Tell(address, told)
+	names.Tell(address, verdictOf(err))
 	if err != nil {
 		raw.Close()
 		return Conn{Err: err}
@@ -89,10 +83,23 @@ func Dial(names host.Names, timeout time.Duration, greeting func() shard.Greetin
 	return conn
 }
 
+// verdictOf translates the error of a dial for host.Names.Tell.
+func verdictOf(err error) error {
+	mismatch, isRejected := errors.AsType[MisfitError](err)
+	switch {
+	case mismatch.In == shard.OtherCluster || mismatch.In == shard.OtherIncarnation:
+		return host.ErrTaken
+	case isRejected:
+		return host.ErrRejected
+	}
+
+	return err
+}
+
 // Reach connects to a node for text commands. It is like Dial, but sends no hello and sets only Raw and In. It does not
 // call names.Tell, because without a handshake it cannot know that the right node is at the address.
 func Reach(names host.Names, timeout time.Duration, nodeName string, source certs.Source) Conn {
-	address, err := names.Next(timeout)
+	address, err := names.Responding(timeout)
 	if err != nil {
 		return Conn{Err: err}
 	}
