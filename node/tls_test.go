@@ -191,7 +191,7 @@ func TestCertificateRolesAreEnforced(t *testing.T) {
 func testEveryCommand(t *testing.T, address string, shown map[string]certs.Pair) {
 	allowed := map[string][]string{}
 	for roles, names := range map[string]string{
-		"gateway debug node": "HELP,PING,READY,STATUS,SHARDS,REPAIR,NODES,MOVES,COPIES,INDEX LIST,INDEX SAMPLE," +
+		"gateway debug node": "HELP,PING,READY,STATUS,SHARDS,REPAIR,NODES,OBSTACLES,MOVES,COPIES,INDEX LIST,INDEX SAMPLE," +
 			"INDEX ESTIMATE,UNIQUE LIST,UNIQUE SAMPLE,PRIVATE LIST",
 		"debug node": "CONNS,VIEW,WATCH,GET,COUNT,LIST,WAL,DIGEST,VERIFY,JUDGE",
 		"gateway": "PURGE,INIT,CHANGE,REJOIN,FORGET,ALONE,PROMOTE,REVIVE,INDEX CREATE,INDEX DROP,UNIQUE CREATE,UNIQUE FORCE,UNIQUE DROP," +

@@ -35,7 +35,8 @@ func TestCaughtUpWaitsForEveryReplica(t *testing.T) {
 	c.stop(1)
 	c.awaitAdvice("16 with one replica, 0 not served")
 	c.awaitProbe(1, "--caught-up", 1, "query readiness")
-	c.awaitProbe(0, "--caught-up", 0, "") // db-0 is caught up although it leads without a backup
+	c.awaitProbe(0, "--health", 0, "")
+	c.awaitProbe(0, "--caught-up", 1, "stopping db-2 would fail writes: the others would be no majority, because db-1")
 
 	c.kill(2)
 	c.start(1)

@@ -156,9 +156,13 @@ func noClusterFindings(nodes []api.NodeOverview) []api.Finding {
 // storageFindings reports the problems of a node's disk, and of the rebuilding of its replicas. down says whether any
 // shard is unserved.
 func storageFindings(n api.NodeOverview, ring []string, down bool) (findings []api.Finding) {
-	if n.Disk.Size > 0 && float64(n.Disk.Free) < minFreeDisk*float64(n.Disk.Size) {
-		what := fmt.Sprintf("the disk of %s has %d MiB left", n.Name, n.Disk.Free>>20)
-		findings = append(findings, degraded(what, "free up space: writes stop while the disk is full"))
+	what := fmt.Sprintf("the disk of %s has %d MiB left", n.Name, n.Disk.Free>>20)
+	action := "free up space: writes stop while the disk is full"
+	switch {
+	case !shard.CanWitness(n.Disk.Free, n.Disk.Size):
+		findings = append(findings, degraded(what, action+". It cannot be a witness, so stop no other node until then"))
+	case float64(n.Disk.Free) < minFreeDisk*float64(n.Disk.Size):
+		findings = append(findings, degraded(what, action))
 	}
 	if !down { // a shard that nobody serves cannot be rebuilt
 		findings = append(findings, healingFindings(n)...)

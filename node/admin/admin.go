@@ -87,6 +87,8 @@ var commands = []command{
 		help: "has the first node found a new cluster, if all nodes respond and are empty now"},
 	{name: "NODES", usage: "NODES", who: anyRole, when: onceStarted, long: true, run: handleNodes,
 		help: "the cluster's nodes, and any operation that adds, drains or replaces one"},
+	{name: "OBSTACLES", usage: "OBSTACLES", who: anyRole, when: onceStarted, run: handleObstacles,
+		help: "the nodes whose stop would fail writes now, and why"},
 	{name: "MOVES", usage: "MOVES", who: anyRole, when: always, run: handleMoves,
 		help: "the replicas that this node is copying to other nodes, with their progress and the reason for any stall"},
 	{name: "CHANGE", usage: changeUsage, args: anyArgs, who: gatewayRole, when: onceStarted, tool: "tandem nodes",

@@ -59,10 +59,10 @@ func TestErrorsListTheCommands(t *testing.T) {
 		"INDEX a b": {`INDEX needs an action, found "a b"`,
 			"INDEX LIST, INDEX SAMPLE, INDEX ESTIMATE name, INDEX CREATE name or INDEX DROP name"},
 		"flush": {`unknown command "flush"`, "one of PING, READY, STATUS, SHARDS, REPAIR, CONNS, VIEW, WATCH, GET, COUNT, " +
-			"LIST, WAL, DIGEST, VERIFY, PURGE, INIT, NODES, MOVES, CHANGE, REJOIN, FORGET, ALONE, COPIES, JUDGE, PROMOTE, REVIVE, INDEX, UNIQUE, " +
+			"LIST, WAL, DIGEST, VERIFY, PURGE, INIT, NODES, OBSTACLES, MOVES, CHANGE, REJOIN, FORGET, ALONE, COPIES, JUDGE, PROMOTE, REVIVE, INDEX, UNIQUE, " +
 			"PRIVATE, TOKENS, HELP"},
 		"COUNT": {"a certificate of the role gateway does not allow COUNT", "PING, READY, STATUS, SHARDS, REPAIR, PURGE, " +
-			"INIT, NODES, MOVES, CHANGE, REJOIN, FORGET, ALONE, COPIES, PROMOTE, REVIVE, INDEX, UNIQUE, PRIVATE or TOKENS, or a certificate of the " +
+			"INIT, NODES, OBSTACLES, MOVES, CHANGE, REJOIN, FORGET, ALONE, COPIES, PROMOTE, REVIVE, INDEX, UNIQUE, PRIVATE or TOKENS, or a certificate of the " +
 			"role debug"},
 	} {
 		c, args, got := lookUp(text)

@@ -3,6 +3,7 @@ package status
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -24,7 +25,7 @@ func RunHealthCheck(c config.Config, out io.Writer) int {
 	response, err := QueryReadiness(c)
 	code := reportReadiness(response, err, out)
 	if code == 0 && c.CaughtUp {
-		return checkCaughtUp(c, response.Node, out)
+		return max(checkCaughtUp(c, response.Node, out), checkObstacles(c, out))
 	}
 	return code
 }
@@ -91,9 +92,7 @@ func query(c config.Config, line string) (string, error) {
 	return bufio.NewReader(raw).ReadString('\n')
 }
 
-// checkCaughtUp returns the exit code of "node --caught-up" for a node that is ready. A node is ready as soon as it
-// serves one shard. It is caught up only when it could take over all of its shards, and only then is it safe to stop a
-// neighbour.
+// checkCaughtUp returns 1 unless a node could take over all of its shards. It is ready as soon as it serves one.
 func checkCaughtUp(c config.Config, name string, out io.Writer) int {
 	replicas := []Replica{}
 	text, err := query(c, "SHARDS")
@@ -114,4 +113,39 @@ func checkCaughtUp(c config.Config, name string, out io.Writer) int {
 	}
 
 	return code
+}
+
+// Obstacles is the response to OBSTACLES.
+type Obstacles struct {
+	Obstacles []string `json:"obstacles"`
+	Error     string   `json:"error,omitempty"`
+}
+
+// checkObstacles returns 1 while stopping some node would fail writes. A rollout cannot say which node it stops next,
+// so any counts. The output names them, because restarting another may be the cure.
+func checkObstacles(c config.Config, out io.Writer) int {
+	var response Obstacles
+	text, err := query(c, "OBSTACLES")
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &response)
+	}
+
+	// During an upgrade, the running node may be of the last release.
+	if response.Error != "" && !strings.HasPrefix(response.Error, "unknown command") {
+		err = errors.New(response.Error)
+	}
+	if err != nil {
+		fmt.Fprintln(out, "node: cannot query the other nodes:", err)
+		return 1
+	}
+	if len(response.Obstacles) == 0 {
+		return 0
+	}
+
+	for _, obstacle := range response.Obstacles {
+		fmt.Fprintln(out, "node:", obstacle)
+	}
+	fmt.Fprintln(out, `node: restarting a node that is not listed may be the cure; follow "tandem status"`)
+
+	return 1
 }

@@ -64,7 +64,8 @@ var (
 
 	// Witnessing is the space that must be free for a witness to take new writes. It stops short of Reserve, so that the
 	// node stays in Raft, and can learn that its suffixes may go.
-	Witnessing = freeSpace{maxBytes: 2 * shard.WriteReserve, divisor: 4, purpose: "must stay free on a witness"}
+	Witnessing = freeSpace{maxBytes: shard.WitnessReserve, divisor: shard.WitnessReserveDivisor,
+		purpose: "must stay free on a witness"}
 
 	// Opening is the space that must be free before Open. It is less than Reserve. RocksDB writes a log, a manifest and
 	// an options file when it opens, and aborts the process with a failed assertion if it cannot.
