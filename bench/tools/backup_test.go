@@ -40,6 +40,10 @@ func TestBackupManifest(t *testing.T) {
 		t.Errorf("the job runs %q, want %q", got, want)
 	}
 
+	if backup.Spec.PodManagementPolicy != appsv1.ParallelPodManagement {
+		t.Error("a backup pod that has never become ready would ignore its correction")
+	}
+
 	expectWritable := func(c corev1.Container, paths ...string) {
 		for _, path := range paths {
 			fits := func(m corev1.VolumeMount) bool { return m.MountPath == path && !m.ReadOnly }

@@ -114,6 +114,14 @@ func TestManifest(t *testing.T) {
 	if !slices.ContainsFunc(nodes.Spec.Template.Spec.Containers[0].Env, joins) {
 		t.Error("a further pod cannot join: TANDEM_JOIN is not set to TANDEM_NODES")
 	}
+	resolvesUnready := func(s corev1.Service) bool {
+		return s.Name == nodes.Spec.ServiceName && s.Spec.PublishNotReadyAddresses
+	}
+	if nodes.Spec.PodManagementPolicy != appsv1.ParallelPodManagement || !slices.ContainsFunc(services, resolvesUnready) {
+		t.Error("tandem init cannot reach all nodes, because none is ready before it")
+	}
+	find(t, "docs/kubernetes.md", `(apply -k deploy/kustomize/tls\n[^\n]*\nuntil admin init)`)
+	find(t, "docs/kubernetes.md", `(delete pod -l app=`+gateways.Spec.Template.Labels["app"]+`\nuntil admin init)`)
 	if nodes.Spec.VolumeClaimTemplates[0].Name != nodes.Spec.Template.Spec.Containers[0].VolumeMounts[0].Name {
 		t.Error("the claimed volume is not the one that is mounted")
 	}
@@ -207,6 +215,11 @@ func checkAdmission(t *testing.T, policies map[string]networkingv1.NetworkPolicy
 			t.Fatal(err)
 		}
 		return set
+	}
+
+	var balancer networkingv1.NetworkPolicyPeer
+	if err := yaml.UnmarshalStrict(find(t, "docs/kubernetes.md", "`- (ipBlock: .*?)`"), &balancer); err != nil {
+		t.Errorf("the manual's rule for a load balancer: %v", err)
 	}
 
 	direct := labelIn("docs/kubernetes.md", `\| .(\S+ "\w+"). \| The nodes`)

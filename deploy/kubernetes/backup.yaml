@@ -6,6 +6,7 @@ metadata:
   name: backup
 spec:
   replicas: 1
+  podManagementPolicy: Parallel # the default would not replace a pod that has never become ready
   serviceName: backup
   selector:
     matchLabels:

@@ -35,7 +35,7 @@ metadata:
 spec:
   serviceName: db
   replicas: 3 # drain a node before you lower this
-  podManagementPolicy: Parallel # the first start needs all nodes to run at the same time
+  podManagementPolicy: Parallel # "tandem init" needs all nodes to run, and none is ready before it
   selector:
     matchLabels:
       app: tandem-db
@@ -101,7 +101,7 @@ spec:
               containerPort: 7400
             - name: metrics
               containerPort: 7500
-          readinessProbe: # fails until the node has caught up, so that rollouts and evictions wait for that
+          readinessProbe: # fails while stopping a node would fail writes, so that rollouts and evictions wait
             exec:
               command: [node, --caught-up]
             initialDelaySeconds: 35 # a gateway's DNS cache may keep the pod's old address for 30 s
