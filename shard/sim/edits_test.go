@@ -110,7 +110,7 @@ func (w *simWorld) countEdits(op *simOp) {
 
 func TestSimEdits(t *testing.T) {
 	slowtest.Test(t, "it needs many seeds to reach its situations; TestSim runs a few of each mode")
-	report := runModes(t, map[options]uint64{withEdits: 8, withEdits | withUniqueArrays: 4,
+	report := runModes(t, map[options]uint64{withEdits: 8, withEdits | withUniqueArrays: 8,
 		withEdits | withFeed | withIndex | withResize: 2})
 
 	report.require(t, "edits: ", "a value has the wrong type", "a filter does not hold", "an added element is taken",
