@@ -145,7 +145,8 @@ func postMatches(gateway httpapi.Client, lines []*bulk.Write, once bool) (err er
 	for i, write := range writes {
 		line, status := lines[i], httpapi.StatusOf(write.Err)
 		line.MaybeApplied = line.MaybeApplied || errors.Is(write.Err, httpapi.ErrUncertain)
-		isInvalid := status == http.StatusUnprocessableEntity && httpapi.ProblemOf(write.Err).Code != api.CodeNeedsUpgrade
+		code := httpapi.ProblemOf(write.Err).Code
+		isInvalid := status == http.StatusUnprocessableEntity && code != api.CodeNeedsUpgrade
 		switch {
 		case write.Err == nil:
 			line.State = bulk.Changed
@@ -155,7 +156,7 @@ func postMatches(gateway httpapi.Client, lines []*bulk.Write, once bool) (err er
 			bulk.Reject(line, status, write.Err.Error())
 		default: // the other users would fare no better
 			err = write.Err
-			isFinal = isFinal || (once && line.MaybeApplied)
+			isFinal = isFinal || (once && line.MaybeApplied) || code == api.CodeRequestTooLarge
 		}
 	}
 	if isFinal {

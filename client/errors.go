@@ -26,7 +26,8 @@ var (
 	// ErrPreconditionFailed means that the user has changed or does not exist, or does not match the filter of [If].
 	ErrPreconditionFailed = errors.New("precondition failed")
 
-	// ErrInvalid means that a user, a query or a setting is invalid, or that a query needs an index that is missing.
+	// ErrInvalid means that a user, a query or a setting is invalid, that a request is too large, or that a query needs
+	// an index that is missing.
 	ErrInvalid = errors.New("invalid request")
 
 	// ErrScanRefused means that a query with NoScan lacks an index. The error's detail says why.

@@ -172,3 +172,24 @@ func validCreate() *wire.Message {
 	return &wire.Message{Kind: wire.Write, Op: shard.Create, Request: uuid.New(),
 		Deadline: host.Clock() + shard.WriteLife, Record: shard.Record{ID: idsOf(0, 1)[0], Name: "Ada"}}
 }
+
+// A gateway of the last release does not measure its requests.
+func TestABadRequestKeepsItsConnection(t *testing.T) {
+	c := connect(t, startCluster(t)[0])
+
+	for want, spoil := range map[string]func(*wire.Message){
+		"at most 65536 bytes": func(m *wire.Message) { m.Record.Name = strings.Repeat("n", wire.MaxFrame/2) },
+		"field edits":         func(m *wire.Message) { m.Edits = make([]shard.Edit, shard.MaxEdits+1) },
+	} {
+		m := validCreate()
+		m.ID = 77
+		spoil(m)
+		if got := c.ask(m); got.ID != m.ID || got.Code != wire.BadRequest || !strings.Contains(got.Text, want) {
+			t.Errorf("got id %d and code %d with %q, want a bad request with %q", got.ID, got.Code, got.Text, want)
+		}
+	}
+
+	if got := c.askServed(validCreate()); got.Result != shard.Created {
+		t.Errorf("valid create: got %+v", got)
+	}
+}

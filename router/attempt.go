@@ -6,6 +6,7 @@ import (
 
 	"tandem/shard"
 	"tandem/wire"
+	"tandem/wire/api"
 )
 
 // MaxAttemptsPerNode limits the pending attempts of one operation at one node, so that retries do not pile up at a node
@@ -35,6 +36,7 @@ type attempt struct {
 // stepProgress tracks the attempts to deliver one request: an operation's Message, or the request of its current step.
 type stepProgress struct {
 	request *wire.Message // read-only, because links read it
+	size    int           // the most bytes that its frame can have; 0 until it is measured
 	retry   retryState    // where and when to try
 
 	sent   int                       // the number of attempts
@@ -92,6 +94,22 @@ func mustSettle(c *Config, op *Operation, now int64) bool {
 	newest := op.open[len(op.open)-1]
 
 	return now < newest.sent+int64(c.MaxTry)
+}
+
+// measureRequest sets the size of an operation's current request, and fails the operation if no node would accept that
+// (rule R130). The size allows for all that a link adds, so either every attempt fits, or none is made.
+func measureRequest(w *Wave, op *Operation) {
+	numbers := 2 // a write's period, or a get's survey and epoch
+	if writesUser(op) {
+		for _, list := range [...]*api.TagList{&op.Conditions.IfMatch, &op.Conditions.IfNoneMatch} {
+			numbers += 1 + 2*len(list.Tags) // the kind, and each version's epoch and LSN
+		}
+	}
+
+	op.size = wire.Measure(w.meter, op.request) + numbers*wire.MaxNumberSize
+	if op.size > wire.MaxRequest {
+		op.Outcome.Err = tooLargeError(op.size)
+	}
 }
 
 // sendAttempt queues an attempt of operation i on a connection to the node that planRetry chose. If that node already

@@ -19,7 +19,7 @@ var (
 	// ErrUnavailable means that the request was abandoned early, because no replica can serve it.
 	ErrUnavailable = errors.New("no replica is available")
 
-	// ErrRejected means that a node rejected the request, and a retry would not help.
+	// ErrRejected means that a node rejected the request, or would if it were sent, and a retry would not help.
 	ErrRejected = errors.New("a node rejected the request")
 )
 
@@ -61,6 +61,7 @@ var ErrBackfilling = errors.New("backfilling")
 // rejectionClasses maps the error codes with which a node can reject a count or a list to their error classes. Building
 // an index (a backfill) counts as a persistent failure, since it takes far longer than a request's deadline.
 var rejectionClasses = map[wire.Code][]error{
+	wire.BadRequest:  {ErrRejected},
 	wire.Stuck:       {errPersistent},
 	wire.Outdated:    {errOutdated},
 	wire.NoIndex:     {ErrNoIndex},
@@ -71,7 +72,7 @@ var rejectionClasses = map[wire.Code][]error{
 // IsFinal reports whether err, from a count or a list, is an error that every replica would return, so that a retry is
 // pointless.
 func IsFinal(err error) bool {
-	return errors.Is(err, ErrNoIndex) || errors.Is(err, ErrTooMany)
+	return errors.Is(err, ErrNoIndex) || errors.Is(err, ErrTooMany) || errors.Is(err, ErrRejected)
 }
 
 // UnreachableText describes a node that has had no connection for longer than unreachableAfter. A time follows it, not
@@ -125,6 +126,12 @@ func disconnectedError(down downtime, cause error) error {
 		classes = append(classes, errPersistent)
 	}
 	return classified{fmt.Errorf("%s %s: %w", node, state, cause), classes}
+}
+
+// tooLargeError reports that a request of some size was not sent, because no node would accept it (rule R130).
+func tooLargeError(size int) error {
+	return classified{fmt.Errorf("%w, found %d; the key in a filter counts once for each of its values",
+		wire.ErrTooLarge, size), []error{ErrRejected}}
 }
 
 // notMemberError reports that a request was meant for a node that has left the cluster.

@@ -188,8 +188,8 @@ func withIndexes(j *Job, fields []string, shards int) plan {
 	return p
 }
 
-// maxSelectionBytes leaves room for the rest of a search in the 64 KiB that a node accepts from a gateway. A larger
-// frame would end the connection, which other requests share.
+// maxSelectionBytes leaves room in wire.MaxRequest for the rest of a search, so that a filter that is accepted for its
+// first page also fits beside a cursor.
 const maxSelectionBytes = 58 << 10
 
 // fitsInFrame reports whether the nodes can be sent a query. Each term repeats its field, so even a short filter

@@ -42,6 +42,7 @@ type Wave struct {
 
 	replies chan reply // has room for every reply that can be pending, so links never block
 	timer   *time.Timer
+	meter   wire.Meter
 	shared  bool // a link or a Timing still refers to this wave, so it must not be reused
 
 	nesting // zero unless the wave is nested
@@ -98,6 +99,7 @@ func NextWave(last *Wave, n int) *Wave {
 		Operations: make([]Operation, n),
 		replies:    make(chan reply, n*repliesPerOperation),
 		timer:      time.NewTimer(time.Hour), // awaitNextPass sets it before it waits
+		meter:      wire.NewMeter(),
 	}
 }
 
@@ -182,6 +184,10 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 			}
 			if awaitsNestedWave(op) { // that wave makes the attempts
 				continue
+			}
+
+			if !hasOutcome(op) && op.size == 0 {
+				measureRequest(w, op)
 			}
 
 			// Without a response, decide where and when to try next, if at all.

@@ -383,6 +383,9 @@
 // bytes, and no trailing bytes, maps or extension types. Errors give the offset in the body (from 0) and what was
 // expected. The receiver sends that text in an error frame and closes the connection.
 //
+// A request that is only too large (MaxRequest), or whose intact body has an invalid field, instead gets an error frame
+// with its id and the code BadRequest. The connection then stays open.
+//
 // # TLS
 //
 // A node that has certificates requires TLS 1.3 on every connection; the frames inside are the same. Each side presents

@@ -25,6 +25,7 @@ var dispatchers = []string{
 
 	// By the kind of a frame, which selects the codecs of its fields.
 	"wire.AppendFrame: f.encode",
+	"wire.Measure: layout[i].encode",
 	"wire.Decode: f.decode",
 	"wire.Decode: layout[0].decode",
 	"wire.writeGreeting: elements[i].encode",

@@ -22,7 +22,6 @@ const (
 	drainTimeout     = 5 * time.Second  // time allowed for a half-closed client to read its responses
 	frameTimeout     = 30 * time.Second // maximum wait for a frame, after the handshake
 	deadlineInterval = time.Second      // minimum time between updates of the read deadline
-	maxRequestBytes  = 64 << 10         // max size of a frame from a gateway or an application
 	maxRequestBatch  = 32               // max requests passed on at once, so that other connections get a turn
 )
 
@@ -58,11 +57,31 @@ func serveFrames(c client, hello *wire.Message) {
 	decoder := codec.WithBuffers()
 	m := &wire.Message{} // reused for every frame
 	for {
-		body, err := readFrame(r)
+		var id uint64 // of a bad request
+		var body []byte
+		var err error
+		renewDeadline(r)
+		if !isFromNode(conn) {
+			id, err = wire.SkipLargeRequest(r.in)
+		}
+		failsAlone := errors.Is(err, wire.ErrTooLarge)
+		if err == nil {
+			body, err = readFrame(r)
+		}
 		if err == nil {
 			err = decoder.Decode(m, body)
 		}
+		if errors.Is(err, wire.ErrFrame) {
+			id, failsAlone = wire.IntactRequest(body)
+		}
+
 		switch {
+		case failsAlone: // other callers share the connection (rule R130)
+			sendBatchIfDue(&wiring.Replicas, r)
+			if takeSlot(conn) {
+				bus.Deliver(conn, bus.Responses{Message: bus.ErrorFrame(id, wire.BadRequest, err.Error())})
+			}
+			continue
 		case isMalformed(err):
 			bus.Deliver(conn, bus.Responses{Message: bus.ErrorFrame(0, wire.BadFrame, err.Error())})
 			return
@@ -97,7 +116,7 @@ func serveFrames(c client, hello *wire.Message) {
 
 		var event *replica.Event
 		switch {
-		case !admitFrame(conn, m): // the connection has ended
+		case wire.IsRequest(m.Kind) && !takeSlot(conn): // the connection has ended
 		case rejection != nil:
 			bus.Deliver(conn, bus.Responses{Message: rejection})
 		case m.Kind == wire.Ping:
@@ -122,14 +141,17 @@ func serveFrames(c client, hello *wire.Message) {
 	}
 }
 
-// readFrame waits for the next frame, and returns its body, which is valid until the next call.
-func readFrame(r *frameReader) ([]byte, error) {
+// renewDeadline starts the wait for the next frame.
+func renewDeadline(r *frameReader) {
 	if r.deadlineSetAt == 0 || r.receivedAt-r.deadlineSetAt > int64(deadlineInterval) {
 		r.deadlineSetAt = host.Clock()
 		_ = r.conn.Raw.SetReadDeadline(time.Now().Add(frameTimeout))
 	}
+}
 
-	maxBytes := maxRequestBytes
+// readFrame waits for the next frame, and returns its body, which is valid until the next call.
+func readFrame(r *frameReader) ([]byte, error) {
+	maxBytes := wire.MaxRequest
 	if isFromNode(r.conn) {
 		maxBytes = wire.MaxFrame
 	}
@@ -192,20 +214,15 @@ func awaitResponses(conn *bus.Conn) {
 	}
 }
 
-// admitFrame applies back-pressure. A client's request takes a slot of conn.Slots, and keeps it until its response is
+// takeSlot applies back-pressure. A client's request takes a slot of conn.Slots, and keeps it until its response is
 // sent, so reading stops while too many requests are in flight. It returns false if the connection ends meanwhile.
-func admitFrame(conn *bus.Conn, m *wire.Message) bool {
-	switch m.Kind {
-	case wire.Get, wire.Write, wire.Count, wire.CountBy, wire.List, wire.ListBy, wire.Search, wire.Changes,
-		wire.Erasures:
-		select {
-		case conn.Slots <- struct{}{}:
-		case <-conn.Done:
-			return false
-		}
+func takeSlot(conn *bus.Conn) bool {
+	select {
+	case conn.Slots <- struct{}{}:
+		return true
+	case <-conn.Done:
+		return false
 	}
-
-	return true
 }
 
 // newConn creates a wire-protocol connection, with limits on its requests in flight and its list pages.

@@ -23,6 +23,7 @@ const (
 	CodeFeedGap              = "feed_gap"
 	CodePreconditionFailed   = "precondition_failed"
 	CodeBodyTooLarge         = "body_too_large"
+	CodeRequestTooLarge      = "request_too_large"
 	CodeUnsupportedMediaType = "unsupported_media_type"
 	CodeUnsupportedExpect    = "unsupported_expect"
 	CodeWrongPartition       = "wrong_partition"
@@ -63,6 +64,7 @@ var CodeStatuses = map[string]int{
 	CodeFeedGap:              http.StatusGone,
 	CodePreconditionFailed:   http.StatusPreconditionFailed,
 	CodeBodyTooLarge:         http.StatusRequestEntityTooLarge,
+	CodeRequestTooLarge:      http.StatusRequestEntityTooLarge,
 	CodeUnsupportedMediaType: http.StatusUnsupportedMediaType,
 	CodeUnsupportedExpect:    http.StatusExpectationFailed,
 	CodeWrongPartition:       http.StatusMisdirectedRequest,
