@@ -143,6 +143,7 @@ func (t directTransport) writeAll(ctx context.Context, ops []Op, results []Resul
 	w.Cancel = ctx.Done()
 	for i := range ops {
 		setOperation(&w.Operations[i], t.router.Load().Layout, &ops[i], t.private)
+		w.Operations[i].Message.Fields |= shard.Brief // the response need not carry the user back
 	}
 	router.Do(t.router.Load(), w, host.Clock())
 

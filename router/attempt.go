@@ -43,7 +43,8 @@ type stepProgress struct {
 	byNode [shard.MaxNodes]nodeTally // covers all nodes, because the shard may move while the operation runs
 	open   []attempt                 // the attempts that a node may have started, or may still start
 
-	survey readSurvey // of a get's first attempt
+	latest transmission // of the attempt that the operation is waiting for
+	survey readSurvey   // of a get's first attempt
 
 	uncertain bool    // a failed attempt may have executed the write
 	rejected  bool    // a node has rejected the write while another attempt was open
@@ -106,6 +107,9 @@ func measureRequest(w *Wave, op *Operation) {
 		}
 	}
 
+	if w.meter == (wire.Meter{}) {
+		w.meter = wire.NewMeter()
+	}
 	op.size = wire.Measure(w.meter, op.request) + numbers*wire.MaxNumberSize
 	if op.size > wire.MaxRequest {
 		op.Outcome.Err = tooLargeError(op.size)
@@ -114,7 +118,7 @@ func measureRequest(w *Wave, op *Operation) {
 
 // sendAttempt queues an attempt of operation i on a connection to the node that planRetry chose. If that node already
 // has the maximum number of pending attempts, nothing is sent and the operation keeps waiting for the pending ones.
-// sendAttempt never blocks.
+// A bulk write that finds no room pauses instead. sendAttempt never blocks.
 func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	op := &w.Operations[i]
 	node := op.retry.node
@@ -124,6 +128,10 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	isLate := lateness(&router.Config, op, p.now) > 0
 	usual := attemptTimeout(&router.Config, op, isLate)
 	timeout := max(usual, transitTo(&p.views.Nodes[node]))
+	isBulk := isBulkWrite(w, op)
+	if isBulk {
+		timeout = max(timeout, bulkSlack(&p.views.Nodes[node]))
+	}
 	a := attempt{sent: p.now, startBy: min(p.deadline, p.now+int64(timeout-attemptMargin))}
 	switch {
 	case tally.pending > 0:
@@ -135,11 +143,27 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 		timeout = max(timeout, transitTo(&p.views.Nodes[op.retry.view.Backup])/2)
 	}
 	op.retry.waiting = true
+	op.latest.link = nil
 	op.retry.due = a.sent + int64(timeout)
 
 	isFull := int(tally.pending) >= min(router.Config.Links, MaxAttemptsPerNode) || op.pending >= maxPendingAttempts
 	if isFull || (isLate && mustSettle(&router.Config, op, p.now)) {
 		return
+	}
+
+	links := p.views.Nodes[node].Links
+	var link *Link
+	if links != nil {
+		link = links[int(tally.sent)%len(links)] // all first attempts share one, so that a socket write can carry many
+	}
+	var taken room
+	if link != nil && isBulk {
+		var hasRoom bool
+		if taken, hasRoom = takeRoom(&link.flow, int64(op.size), op.timing.Start, p.now); !hasRoom {
+			op.retry.waiting = false
+			op.retry.due = p.now + int64(roomPause)
+			return
+		}
 	}
 
 	if op.sent > 0 { // an earlier attempt was sent, so record this one as a retry
@@ -151,11 +175,7 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	}
 
 	// From here on the attempt is pending, so it must get exactly one reply, even if it cannot be queued.
-	links := p.views.Nodes[node].Links
-	var link *Link
-	if links != nil {
-		link = links[int(tally.sent)%len(links)] // all first attempts share one, so that a socket write can carry many
-	}
+	op.latest = transmission{link: link, sent: a.sent, timeout: timeout, isBulk: isBulk}
 	if link != nil && op.request.Kind == wire.Write {
 		a.period = periodAt(link, w, a, op.open)
 	}
@@ -173,7 +193,7 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 		return
 	}
 
-	r := request{message: op.request, reply: w.replies, attempt: a, to: to}
+	r := request{message: op.request, reply: w.replies, attempt: a, to: to, room: taken}
 	if writesUser(op) {
 		r.conditions = &op.Conditions
 	}
@@ -272,6 +292,12 @@ func checkTimeout(op *Operation, p *pass) failure {
 	noBetterError := op.reported == none || op.reported == notLeader
 	expired := p.now >= op.retry.due || (p.now >= p.deadline && noBetterError)
 	if !op.retry.waiting || !expired {
+		return none
+	}
+
+	// Progress in sending restarts the timeout (rule R19). The time by which the attempt must start does not change.
+	if due := restartedTimeout(&op.latest); due > p.now && p.now < p.deadline {
+		op.retry.due = due
 		return none
 	}
 

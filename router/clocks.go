@@ -1,6 +1,8 @@
 package router
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -124,6 +126,7 @@ func sampleRoundTrip(link *Link, s *session, asked, now int64) {
 	link.clock.Store(&shard.ClockSample{Process: s.process, At: now, Least: s.uptimeOffset,
 		Most: s.uptimeOffset + now - asked})
 
+	s.quickest = min(cmp.Or(s.quickest, math.MaxInt64), time.Duration(now-asked))
 	s.roundTrips = append(s.roundTrips, time.Duration(now-asked))
 	s.roundTrips = s.roundTrips[max(len(s.roundTrips)-keptRoundTrips, 0):]
 	link.transit.Store(int64(transitTime(s.roundTrips)))

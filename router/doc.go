@@ -61,6 +61,11 @@
 // round trips, and a dial that has timed out is repeated with twice the timeout. A node whose path alone keeps being
 // late is bypassed; see [Stragglers].
 //
+// # Slow networks
+//
+// While a link's bytes keep arriving at the node, the pings and attempts behind them do not time out. Large writes and
+// batches take turns in a window, so that they do not expire on their way, and get as long as recent ones have needed.
+//
 // # Overload
 //
 // If an attempt's timer fires late, the gateway itself has stalled, so the attempt is extended instead of timing out.

@@ -40,14 +40,9 @@ func sendFrames(router *Router, frames []NodeFrame) exchange {
 		progress: make(chan struct{}, 1),
 	}
 
-	meter := wire.NewMeter()
 	for i, f := range frames {
 		node := &sent.nodes[f.node]
 		r := request{message: f.message, reply: sent.replies, progress: sent.progress, to: replyTo{operation: i}}
-		if size := wire.Measure(meter, f.message); size > wire.MaxRequest {
-			r.reply <- reply{to: r.to, err: tooLargeError(size)}
-			continue
-		}
 		if node.Links == nil {
 			r.reply <- reply{to: r.to, err: notMemberError(node.Name)}
 			continue

@@ -37,7 +37,8 @@ func TestABadQueryIsFinal(t *testing.T) {
 	list := &wire.Message{Kind: wire.List, After: make([]byte, wire.MaxRequest)}
 
 	sent := sendFrames(router, []NodeFrame{{message: list}})
-	if len(link.requests) > 0 {
+	out := outgoing{pending: map[uint64]request{}, scratch: &wire.Message{}}
+	if frames := encodeRequests(nil, link, &session{codec: wire.NewCodec()}, &out, new(<-link.requests)); len(frames) > 0 {
 		t.Fatal("a large list was sent")
 	}
 	if got := <-sent.replies; !errors.Is(got.err, wire.ErrTooLarge) || !IsFinal(got.err) {

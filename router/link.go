@@ -37,6 +37,8 @@ type Link struct {
 	conduct   atomic.Pointer[conduct]           // how promptly the node responds
 
 	dropsLarge *atomic.Bool // as in peer.Path; the links to a node share it
+
+	flow flow
 }
 
 // request is a message for a link to send. The link delivers exactly one reply for each request.
@@ -49,6 +51,7 @@ type request struct {
 	survey     uint64             // for a get, or without a message for its survey: the revision
 	epoch      uint64             // for a get with a survey
 	progress   chan<- struct{}    // for a list: signaled for each partial response
+	room       room               // for a bulk write; whoever replies gives it back
 
 	// The link sets the following fields.
 	written int64          // when the frame was encoded
@@ -84,6 +87,7 @@ func newLink(node string, tick time.Duration, viewReports chan<- viewReport) *Li
 		dropsLarge:  &atomic.Bool{},
 	}
 	link.conduct.Store(&conduct{})
+	link.flow.window.Store(firstWindow)
 
 	return link
 }
@@ -93,12 +97,14 @@ func enqueue(link *Link, r request) {
 	select {
 	case link.requests <- r:
 	default:
+		link.flow.load.Add(-r.room.bytes)
 		r.reply <- reply{err: queueFullError(link.name), attempt: r.attempt, to: r.to}
 	}
 }
 
 // failRequest replies to a request with an error, unless it is the link's own.
-func failRequest(r *request, err error) {
+func failRequest(link *Link, r *request, err error) {
+	link.flow.load.Add(-r.room.bytes)
 	if r.reply != nil {
 		r.reply <- reply{err: err, attempt: r.attempt, to: r.to}
 	}

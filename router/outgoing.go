@@ -37,13 +37,20 @@ func encodeRequests(frames []byte, link *Link, s *session, out *outgoing, r *req
 
 	for more := true; more; more = len(frames) <= wire.PageBytes && pollRequest(link, r) {
 		m := r.message
+		size := 0
+		if m != nil && m.Kind != wire.Get && m.Kind != wire.Write { // Do has measured those
+			size = wire.Measure(wire.NewMeter(), m)
+		}
+
 		switch {
+		case size > wire.MaxRequest:
+			failRequest(link, r, tooLargeError(size))
 		case len(out.pending) >= maxPending:
-			failRequest(r, queueFullError(link.name))
+			failRequest(link, r, queueFullError(link.name))
 		case m == nil:
 			out.surveys = append(out.surveys, waitingSurvey{reply: r.reply, to: r.to, revision: r.survey, firstID: firstID})
 		case m.Kind == wire.Write && r.attempt.period == shard.Period{}: // it was made before the link knew the clock
-			failRequest(r, justConnectedError(link.name))
+			failRequest(link, r, justConnectedError(link.name))
 		default:
 			hasGet = hasGet || m.Kind == wire.Get
 			frames = s.codec.AppendFrame(frames, addPending(out, r, s, now))

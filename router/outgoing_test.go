@@ -107,7 +107,7 @@ func TestLeavingALostBackupNeedsNoRetryBudget(t *testing.T) {
 
 	go func() {
 		first := <-leader.requests
-		failRequest(&first, errLink)
+		failRequest(leader, &first, errLink)
 		second := <-leader.requests
 		second.reply <- reply{message: &wire.Message{Kind: wire.Outcome}, attempt: second.attempt, to: second.to}
 	}()

@@ -49,6 +49,9 @@ func runLink(router *Router, link *Link) {
 	down := downtime{since: time.Now(), pause: minRedialPause}
 	var mismatch shard.Misfit // why the last handshake was rejected, if it was
 	var lastProcess uint32    // the node's process in the last session
+	if window := router.Config.Window; window > 0 {
+		link.flow.window.Store(window)
+	}
 
 	for {
 		// Publishing slots without the node comes after retiring its links. So if the link is not retired after this
@@ -187,7 +190,7 @@ func rejectUntil[T any](link *Link, err error, done <-chan T, nudged <-chan stru
 	for {
 		select {
 		case r := <-link.requests:
-			failRequest(&r, err)
+			failRequest(link, &r, err)
 
 		case response := <-link.State:
 			state := api.NodeHealth{Reason: err.Error()}

@@ -33,6 +33,7 @@ type Config struct {
 	Links       int           // connections per node
 	DialTimeout time.Duration // for each step of connecting; 0 means defaultDialTimeout, or Silence if that is longer
 	SendTimeout time.Duration // for each socket write; 0 means defaultSendTimeout
+	Window      int64         // the bytes of bulk writes that a new link carries at once; 0 means firstWindow
 	Silence     time.Duration // a connection is closed if a response is overdue and nothing arrives for this long
 	Anonymous   bool          // the owner serves callers without a token, so it must obey ViewSet.Auth
 	Leased      bool          // ping often enough for HasLease, however long Silence is

@@ -43,6 +43,7 @@ type session struct {
 	pings         []int64         // when each unanswered ping was sent, oldest first
 	roundTrips    []time.Duration // the latest ones, beginning with the handshake
 	slowestPing   time.Duration   // the longest round trip since the last tick
+	quickest      time.Duration   // the shortest round trip of all
 
 	// timedPing is when the ping that may become a lapse was sent, or 0. Overlapping ones would be one endless lapse.
 	timedPing int64
@@ -64,7 +65,7 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 	defer func() {
 		close(quit)
 		for _, r := range out.pending {
-			failRequest(&r, classified{fmt.Errorf("%s: %w", link.name, err), []error{errLink}})
+			failRequest(link, &r, classified{fmt.Errorf("%s: %w", link.name, err), []error{errLink}})
 		}
 		for _, waiting := range out.surveys {
 			waiting.reply <- reply{err: errOutdated, to: waiting.to}
@@ -77,6 +78,7 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 
 	var frames []byte // for the next socket write
 	var beat heartbeat
+	var backlog peer.Backlog     // zero unless the node is silent
 	var pace admit.Pace          // zero unless the node is behind
 	var wakeDue <-chan time.Time // fires when wakeReader is due; nil while few requests are pending
 
@@ -99,6 +101,7 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 				return <-readFailure
 			}
 			beat.sinceFrame, beat.awaiting = 0, 0
+			backlog = peer.Backlog{}
 			if router.Config.Paced {
 				pace = adjustPace(link, pace, out.pending, batch)
 			}
@@ -129,7 +132,18 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 		case due := <-ticker.C:
 			if len(out.pending) > 0 || beat.awaiting > 0 {
 				wakeReader(s.conn)
+
+				var hasMoved bool
+				written, acknowledged := host.Sent(s.conn)
+				if backlog, hasMoved = peer.Advance(backlog, written, acknowledged); hasMoved {
+					beat.awaiting = min(beat.awaiting, 1)
+					link.flow.moved.Store(host.Clock())
+				}
 			}
+
+			now := host.Clock()
+			freeStuckRoom(&link.flow, out.pending, now)
+			link.flow.slack.Store(admit.SlackAt(link.flow.delays, now))
 
 			// Late ticks and slow pongs show a busy machine, on which the node may be silent for longer.
 			delay := time.Since(due)
@@ -164,25 +178,18 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 		if LacksTokens(&router.Config, s.views) {
 			return ErrTokensRequired
 		}
+		if len(frames) == 0 {
+			continue
+		}
 		timeout := cmp.Or(router.Config.SendTimeout, defaultSendTimeout) + time.Duration(beat.slack)*link.tick
-		if err := writeFrames(s.conn, frames, timeout); err != nil {
+		_ = s.conn.SetWriteDeadline(time.Now().Add(timeout))
+		if err := peer.Write(s.conn, frames, timeout); err != nil {
 			return err
 		}
 	}
 }
 
 func isOverdue(m *wire.Message) bool { return m.Kind == wire.Error && m.Code == wire.Overdue }
-
-// writeFrames sends frames, if there are any.
-func writeFrames(conn net.Conn, frames []byte, timeout time.Duration) error {
-	if len(frames) == 0 {
-		return nil
-	}
-
-	_ = conn.SetWriteDeadline(time.Now().Add(timeout))
-	_, err := conn.Write(frames)
-	return err
-}
 
 // deliverResponses replies to the pending requests that a batch completes, and updates the session from any pongs.
 func deliverResponses(link *Link, out *outgoing, batch []*wire.Message, s *session) {
@@ -220,6 +227,16 @@ func deliverResponses(link *Link, out *outgoing, batch []*wire.Message, s *sessi
 		}
 
 		delete(pending, m.ID)
+		if isBulk := r.room.load > 0; isBulk { // free its room, and learn from how long it took
+			f, now := &link.flow, host.Clock()
+			inNetwork := networkTime(time.Duration(now-r.written), m)
+			f.load.Add(-r.room.bytes)
+			f.moved.Store(now)
+			f.delays = admit.AddDelay(f.delays, int64(inNetwork), now)
+			if m.Kind == wire.Outcome || isOverdue(m) { // other refusals say nothing about the speed
+				f.window.Store(nextWindow(f.window.Load(), r.room.load, inNetwork, s.quickest))
+			}
+		}
 		out.surveys = answerSurveys(out.surveys, &r, m)
 		if r.reply != nil {
 			m.At = r.written

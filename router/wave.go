@@ -42,8 +42,8 @@ type Wave struct {
 
 	replies chan reply // has room for every reply that can be pending, so links never block
 	timer   *time.Timer
-	meter   wire.Meter
-	shared  bool // a link or a Timing still refers to this wave, so it must not be reused
+	meter   wire.Meter // zero before the first request
+	shared  bool       // a link or a Timing still refers to this wave, so it must not be reused
 
 	nesting // zero unless the wave is nested
 }
@@ -99,7 +99,6 @@ func NextWave(last *Wave, n int) *Wave {
 		Operations: make([]Operation, n),
 		replies:    make(chan reply, n*repliesPerOperation),
 		timer:      time.NewTimer(time.Hour), // awaitNextPass sets it before it waits
-		meter:      wire.NewMeter(),
 	}
 }
 

@@ -2,10 +2,11 @@ package wire
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
+	"sync/atomic"
 
 	"github.com/vmihailenco/msgpack/v5"
 )
@@ -40,21 +41,21 @@ type Meter struct {
 }
 
 // byteCounter is a writer that only counts.
-type byteCounter struct{ n *int }
+type byteCounter struct{ n *atomic.Int64 }
 
 func (c byteCounter) Write(b []byte) (int, error) {
-	*c.n += len(b)
+	c.n.Add(int64(len(b)))
 	return len(b), nil
 }
 
 func (c byteCounter) WriteByte(byte) error {
-	*c.n++
+	c.n.Add(1)
 	return nil
 }
 
 // NewMeter returns a meter for any number of messages.
 func NewMeter() Meter {
-	size := byteCounter{new(int)}
+	size := byteCounter{new(atomic.Int64)}
 	return Meter{encoder: msgpack.NewEncoder(size), size: size}
 }
 
@@ -63,17 +64,17 @@ func NewMeter() Meter {
 func Measure(meter Meter, m *Message) int {
 	layout := layouts[m.Kind]
 	elements := leadingElements + len(layout)
-	*meter.size.n = 1 + MaxNumberSize // the kind and the id
+	size := 1 + MaxNumberSize // the kind and the id
 	if hasChecksum[m.Kind] {
 		elements++
-		*meter.size.n += checksumSize
+		size += checksumSize
 	}
 
 	_ = meter.encoder.EncodeArrayLen(elements)
 	for i := range layout {
 		_ = layout[i].encode(meter.encoder, m)
 	}
-	return *meter.size.n
+	return size + int(meter.size.n.Swap(0))
 }
 
 // SkipLargeRequest discards the next frame if it is a request that exceeds MaxRequest, but not MaxFrame. It then
@@ -116,14 +117,11 @@ func IntactRequest(body []byte) (id uint64, ok bool) {
 
 // readLeading returns the kind and the id with which a body begins, or the kind Error if they are malformed.
 func readLeading(start []byte) (Kind, uint64) {
-	d := &decoder{body: start}
-	d.in.Reset(start)
-	d.Reset(&d.in)
-
-	_, arrayErr := readArrayLen(d, leadingElements, math.MaxInt)
-	kind, kindErr := readUint(d, uint64(kindEnd-1))
-	id, idErr := readUint(d, math.MaxUint64)
-	if errors.Join(arrayErr, kindErr, idErr) != nil {
+	d := msgpack.NewDecoder(bytes.NewReader(start))
+	elements, arrayErr := d.DecodeArrayLen()
+	kind, kindErr := d.DecodeUint64()
+	id, idErr := d.DecodeUint64()
+	if errors.Join(arrayErr, kindErr, idErr) != nil || elements < leadingElements || kind >= uint64(kindEnd) {
 		return Error, 0
 	}
 	return Kind(kind), id

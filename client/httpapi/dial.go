@@ -30,6 +30,8 @@ func newTemplate(timeout time.Duration) *http.Transport {
 		MaxIdleConnsPerHost: maxIdleConns,
 		IdleConnTimeout:     90 * time.Second,
 		TLSHandshakeTimeout: 10 * time.Second,
+
+		ExpectContinueTimeout: time.Second,
 	}
 }
 

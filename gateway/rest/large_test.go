@@ -3,10 +3,15 @@ package rest
 import (
 	"encoding/json/v2"
 	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"tandem/client/httpapi"
 	"tandem/wire"
 )
 
@@ -40,4 +45,39 @@ func TestAWriteThatNoNodeAcceptsIsNotSent(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestABatchIsUploadedOnceAlthoughItNeedsAStamp(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+	var uploaded atomic.Int64
+	routes := Routes(r.service)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		counted := req.Clone(req.Context())
+		counted.Body = countedBody{req.Body, &uploaded}
+		routes.ServeHTTP(w, counted)
+	}))
+	defer server.Close()
+	gateway, err := httpapi.NewBulk(httpapi.Flags{Gateway: server.URL}, ample)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	line := `{"op":"create","user":{"id":"a","email":"e","group":1,"name":"` + strings.Repeat("n", 16380) + `"}}`
+	results, err := httpapi.PostBatch(gateway, strings.NewReader(line), 1)
+	if err != nil || results[0].Status != 201 || uploaded.Load() != int64(len(line)) {
+		t.Errorf("got %+v, %v after %d bytes; want a new user after %d", results, err, uploaded.Load(), len(line))
+	}
+}
+
+// countedBody counts the bytes that are read.
+type countedBody struct {
+	io.ReadCloser
+	read *atomic.Int64
+}
+
+func (b countedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.read.Add(int64(n))
+	return n, err
 }

@@ -24,6 +24,7 @@ import (
 	"tandem/internal/proc"
 	"tandem/router"
 	"tandem/shard"
+	"tandem/wire/api"
 	"tandem/wire/certs"
 )
 
@@ -57,7 +58,8 @@ func startRig(t testing.TB, deadline, try, silence time.Duration, leased bool, m
 	log, m := slog.New(slog.DiscardHandler), metrics.New()
 	gate := admission.NewGate(admission.Config{Nodes: len(members), MaxRequests: maxRequests, MaxConnections: 100, Deadline: deadline}, m)
 	nodes := router.Start(router.Config{Listen: "test", Cluster: "tandem", Links: 2, Deadline: deadline, Try: try,
-		Silence: silence, DialTimeout: silence, SendTimeout: silence, Leased: leased, SlowRequest: time.Hour}, members,
+		Silence: silence, DialTimeout: silence, SendTimeout: silence, Leased: leased, SlowRequest: time.Hour,
+		Window: api.MaxBatchBytes}, members, // so that only the gate limits the lines in flight
 		r.store.Layout, certs.Source{}, admission.ForRouter(gate), metrics.ForRouter(m), log)
 
 	intake, err := admission.StartIntake(0)

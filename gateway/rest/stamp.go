@@ -50,8 +50,8 @@ func readStamp(service *Service, c *call, now int64) (fresh string, invalid *res
 	return shard.NewStamp(clocks, now, reading), nil
 }
 
-// stampProblem rejects a write whose stamp has expired, and returns nil for any other request. Call it after reading
-// the body, which may have been delayed too.
+// stampProblem rejects a write whose stamp has expired, and returns nil for any other request. Call it also after
+// reading the body, which may have been delayed too.
 func stampProblem(c *call) *response {
 	if c.expires == 0 || isRead(c.req.Method) || host.Clock() < c.expires {
 		return nil
