@@ -159,7 +159,8 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	var taken room
 	if link != nil && isBulk {
 		var hasRoom bool
-		if taken, hasRoom = takeRoom(&link.flow, int64(op.size), op.timing.Start, p.now); !hasRoom {
+		taken, hasRoom = takeRoom(&link.flow, int64(op.size), op.timing.Start, p.now)
+		if !hasRoom {
 			op.retry.waiting = false
 			op.retry.due = p.now + int64(roomPause)
 			return

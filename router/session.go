@@ -135,7 +135,8 @@ func serveLink(router *Router, link *Link, s session) (err error) {
 
 				var hasMoved bool
 				written, acknowledged := host.Sent(s.conn)
-				if backlog, hasMoved = peer.Advance(backlog, written, acknowledged); hasMoved {
+				backlog, hasMoved = peer.Advance(backlog, written, acknowledged)
+				if hasMoved {
 					beat.awaiting = min(beat.awaiting, 1)
 					link.flow.moved.Store(host.Clock())
 				}
