@@ -255,7 +255,7 @@ func exportUsers(gateway httpapi.Client, filter url.Values, form userfile.Form, 
 	encode := userfile.NewEncoder(form, at.users)
 	summary := exportSummary{Format: form.Format, Exported: at.users}
 
-	for page, err := range bulk.Pages[jsontext.Value](ctx, gateway, filter, at.cursor, log) {
+	for page, err := range bulk.Pages[jsontext.Value](ctx, gateway, filter, at.cursor, bulk.MaxPageUsers, log) {
 		if err != nil {
 			return at, summary, err
 		}

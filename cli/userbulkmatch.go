@@ -84,7 +84,7 @@ func newFinder(gateway httpapi.Client, log io.Writer, failure *error) func(filte
 		if _, isKnown := answers[filter]; !isKnown && *failure == nil {
 			// It is not strict, because a value may have a *.
 			query := url.Values{"filter": {filter}, "strict": {"false"}, "fields": {"id"}, "limit": {"1"}}
-			for page, err := range bulk.Pages[api.User](context.Background(), gateway, query, "", log) {
+			for page, err := range bulk.Pages[api.User](context.Background(), gateway, query, "", 1, log) {
 				answers[filter], *failure = len(page.Users) > 0, err
 			}
 		}
@@ -113,7 +113,7 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 
 	update := progress.Update{Phase: "matching", Unit: "users"}
 	progress.Set(display, update)
-	for page, failure := range bulk.Pages[api.User](context.Background(), gateway, query, "", notes) {
+	for page, failure := range bulk.Pages[api.User](context.Background(), gateway, query, "", bulk.MaxPageUsers, notes) {
 		if failure != nil {
 			return s, failure
 		}

@@ -49,19 +49,19 @@ type attempt[U api.User | jsontext.Value] struct {
 }
 
 // Pages yields the pages after a cursor. It retries temporary failures with smaller pages. An error ends the sequence.
-// A filter with a limit gets only its first page.
+// Pages grow from firstLimit users while they are quick. A filter with a limit gets only its first page.
 //
 // It fetches the next page while the caller works on one, so it holds two. Only that request runs in the background:
 // the caller's goroutine writes the notes, and passes on the gateway's warnings.
 func Pages[U api.User | jsontext.Value](ctx context.Context, gateway httpapi.Client, filter url.Values, cursor string,
-	log io.Writer) iter.Seq2[httpapi.Page[U], error] {
+	firstLimit int, log io.Writer) iter.Seq2[httpapi.Page[U], error] {
 	return func(yield func(httpapi.Page[U], error) bool) {
 		// An interrupt lets the awaited page arrive, but the end of the loop cancels the next one.
 		reading, cancel := context.WithCancel(context.Background())
 		defer cancel()
 		gateway := httpapi.WithContext(reading, gateway)
 
-		at := position{filter: filter, cursor: cursor, limit: MaxPageUsers}
+		at := position{filter: filter, cursor: cursor, limit: firstLimit}
 		pending := request[U](gateway, at)
 		reached, noted := time.Now(), false
 

@@ -38,7 +38,7 @@ func TestUnreachableGatewayIsReportedAtTheFirstAttempt(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	log := cancelingLog{new(bytes.Buffer), cancel}
 	var err error
-	for _, err = range Pages[api.User](ctx, gateway, nil, "", log) {
+	for _, err = range Pages[api.User](ctx, gateway, nil, "", MaxPageUsers, log) {
 	}
 	if err != command.ErrInterrupted || !strings.Contains(log.text.String(), "cannot reach the gateway") {
 		t.Errorf("%v: %s", err, log.text)
@@ -76,7 +76,7 @@ func TestNextPageIsFetchedMeanwhileAndCanceledWithTheLoop(t *testing.T) {
 		return true
 	})
 
-	for page, err := range Pages[api.User](t.Context(), gateway, nil, "", io.Discard) {
+	for page, err := range Pages[api.User](t.Context(), gateway, nil, "", MaxPageUsers, io.Discard) {
 		if err != nil || page.Users[0].ID != "1" {
 			t.Fatalf("%+v, %v", page, err)
 		}
@@ -100,7 +100,7 @@ func TestPagesStayInOrderAfterOneThatIsCutOff(t *testing.T) {
 	for limit, want := range map[string]string{"": "123", "limit=1": "1"} {
 		filter, _ := url.ParseQuery(limit)
 		got := ""
-		for page, err := range Pages[api.User](t.Context(), gateway, filter, "", io.Discard) {
+		for page, err := range Pages[api.User](t.Context(), gateway, filter, "", MaxPageUsers, io.Discard) {
 			if err != nil || len(page.Users) != 1 {
 				t.Fatalf("%+v, %v", page, err)
 			}
@@ -123,7 +123,7 @@ func TestPageThatTheGatewayCannotFetchInTimeShrinks(t *testing.T) {
 	})
 
 	pages := 0
-	for _, err := range Pages[api.User](t.Context(), gateway, nil, "", io.Discard) {
+	for _, err := range Pages[api.User](t.Context(), gateway, nil, "", MaxPageUsers, io.Discard) {
 		if err != nil {
 			t.Fatal(err)
 		}
