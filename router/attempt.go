@@ -98,7 +98,7 @@ func mustSettle(c *Config, op *Operation, now int64) bool {
 }
 
 // measureRequest sets the size of an operation's current request, and fails the operation if no node would accept that
-// (rule R130). The size allows for all that a link adds, so either every attempt fits, or none is made.
+// (rule R126). The size allows for all that a link adds, so either every attempt fits, or none is made.
 func measureRequest(w *Wave, op *Operation) {
 	numbers := 2 // a write's period, or a get's survey and epoch
 	if writesUser(op) {

@@ -10,7 +10,7 @@ import (
 
 // Bulk writes are large ones, and those of a batch. On a slow network they would queue for seconds in the sockets on
 // their way to the leader and its backup, expire there, and be sent again. So a link has a window: it carries only as
-// many bytes of them as the network can move soon. The others wait before their attempt begins (rule R131).
+// many bytes of them as the network can move soon. The others wait before their attempt begins (rule R127).
 const (
 	bulkBytes   = 2 << 10  // a single write of this size is a bulk write
 	firstWindow = 32 << 10 // in bytes

@@ -128,10 +128,10 @@ func disconnectedError(down downtime, cause error) error {
 	return classified{fmt.Errorf("%s %s: %w", node, state, cause), classes}
 }
 
-// tooLargeError reports that a request of some size was not sent, because no node would accept it (rule R130).
+// tooLargeError reports that a request of some size was not sent, because no node would accept it (rule R126).
 func tooLargeError(size int) error {
-	return classified{fmt.Errorf("%w, found %d; the key in a filter counts once for each of its values",
-		wire.ErrTooLarge, size), []error{ErrRejected}}
+	return classified{fmt.Errorf("%w, found %d; the key in a filter counts once for each of its values, so compare "+
+		"a long key with fewer", wire.ErrTooLarge, size), []error{ErrRejected}}
 }
 
 // notMemberError reports that a request was meant for a node that has left the cluster.

@@ -11,7 +11,7 @@ import (
 	"github.com/vmihailenco/msgpack/v5"
 )
 
-// A connection carries the requests of many callers, so a bad one must fail alone (rule R130). Its sender measures it,
+// A connection carries the requests of many callers, so a bad one must fail alone (rule R126). Its sender measures it,
 // and a node that gets one anyway responds to it and reads on.
 
 // MaxRequest is the maximum size of a body from a gateway or an application. Nodes send each other up to MaxFrame, so a

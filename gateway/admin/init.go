@@ -15,7 +15,8 @@ import (
 
 // ErrNotNew is why a gateway that knows a cluster does not found another: it would refuse to serve that one.
 var ErrNotNew = errors.New("this gateway belongs to a cluster, but the nodes are empty: mount their volumes and " +
-	"restart them; if the data is lost for good, restart the gateways without --incarnation, and repeat the command")
+	"restart them; if the data is lost for good, restart the gateways, without any --incarnation, repeat the " +
+	"command, and restore a backup")
 
 // Init has the first node found a cluster, unless some node has one (rule R14). After any error but ErrNotNew, a later
 // attempt may succeed.

@@ -76,7 +76,7 @@ func serveFrames(c client, hello *wire.Message) {
 		}
 
 		switch {
-		case failsAlone: // other callers share the connection (rule R130)
+		case failsAlone: // other callers share the connection (rule R126)
 			sendBatchIfDue(&wiring.Replicas, r)
 			if takeSlot(conn) {
 				bus.Deliver(conn, bus.Responses{Message: bus.ErrorFrame(id, wire.BadRequest, err.Error())})

@@ -145,7 +145,7 @@ func checkObstacles(c config.Config, out io.Writer) int {
 	for _, obstacle := range response.Obstacles {
 		fmt.Fprintln(out, "node:", obstacle)
 	}
-	fmt.Fprintln(out, `node: restarting a node that is not listed may be the cure; follow "tandem status"`)
+	fmt.Fprintln(out, `node: the other nodes may be started or restarted; follow "tandem status"`)
 
 	return 1
 }
