@@ -83,13 +83,30 @@ func IsResident(r *Resident, member, nonce uint64) bool {
 	return member != 0 && r.Member == member && r.Nonce == nonce
 }
 
-// WhyClone returns why a node that calls must be a clone of the resident, or "" if nothing shows that.
-func WhyClone(r *Resident, caller *Greeting) string {
+// WhyClone returns why a node that calls from a host must be a clone of the resident, or "" if nothing shows that.
+func WhyClone(r *Resident, caller *Greeting, host string) string {
 	sameStore := caller.Member != 0 && StoreOf(r.Member) == StoreOf(caller.Member)
 	if !r.Connected || !sameStore || r.Nonce == caller.Nonce {
 		return ""
 	}
 
-	return fmt.Sprintf("%s already runs at %s, and this process has a copy of its data directory; stop the copy, and "+
-		"give it a --nodes without the original's addresses", caller.Name, r.Address)
+	return fmt.Sprintf("%s already runs at %s, but a process with a copy of its data directory calls from %s; stop the "+
+		"copy, and give it a --nodes without the original's addresses", caller.Name, r.Address, host)
+}
+
+// Supersedes reports whether a node that knows the roster old adopts r. Addresses may be added to a revision, but are
+// never given up (rule R103).
+func Supersedes(r, old Roster) bool {
+	if HasAddresses(r) != HasAddresses(old) {
+		return HasAddresses(r) && r.Revision >= old.Revision
+	}
+
+	return r.Revision > old.Revision
+}
+
+// TakesRosterFrom reports whether a node may adopt a caller's roster. Clones that have changed their own would lead it
+// to their addresses. So a stranger is believed only by a node that is lost, and has never reached another process in
+// the stranger's place (rule R125).
+func TakesRosterFrom(r *Resident, caller *Greeting, isLost bool) bool {
+	return IsResident(r, caller.Member, caller.Nonce) || (isLost && r.Nonce == 0)
 }

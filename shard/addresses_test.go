@@ -41,9 +41,30 @@ func TestOnlyTheProcessAtANodesAddressTakesPart(t *testing.T) {
 		"another store elsewhere":          {running, Greeting{Member: other, Nonce: 8}, false, false},
 		"nobody was reached":               {Resident{}, Greeting{}, false, false},
 	} {
-		takesPart, why := IsResident(&c.resident, c.caller.Member, c.caller.Nonce), WhyClone(&c.resident, &c.caller)
+		takesPart, why := IsResident(&c.resident, c.caller.Member, c.caller.Nonce), WhyClone(&c.resident, &c.caller, "10.0.0.9")
 		if takesPart != c.takesPart || (why != "") != c.clone {
 			t.Errorf("%s: takes part: %t; rejection: %q", name, takesPart, why)
+		}
+	}
+}
+
+// Rule R125. Clones form a majority of their own, in which an operator can give a node the clone's address.
+func TestOnlyALostNodeTakesAStrangersRoster(t *testing.T) {
+	const store = 1<<40 + 1
+	caller := Greeting{Member: store, Nonce: 8}
+
+	for name, c := range map[string]struct {
+		resident    Resident
+		lost, takes bool
+	}{
+		"the caller is the resident":            {Resident{Member: store, Nonce: 8}, false, true},
+		"its original restarts":                 {Resident{Member: store, Nonce: 7}, false, false},
+		"its original is away with the others":  {Resident{Member: store, Nonce: 7}, true, false},
+		"this node has only just started":       {Resident{}, false, false},
+		"all of this node's addresses are gone": {Resident{}, true, true},
+	} {
+		if got := TakesRosterFrom(&c.resident, &caller, c.lost); got != c.takes {
+			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }

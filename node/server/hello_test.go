@@ -7,6 +7,7 @@ import (
 	"tandem/node/bus"
 	"tandem/node/nodetest"
 	"tandem/shard"
+	"tandem/shard/views"
 	"tandem/wire"
 	"tandem/wire/peer"
 )
@@ -25,6 +26,7 @@ func TestAHelloFromAcrossARecovery(t *testing.T) {
 	} {
 		w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 		w.Cluster.Origin.Store(&bus.Origin{Incarnation: [16]byte{1}, Recovered: 5})
+		w.Bootstrap.Store(&views.Bootstrap{Reason: "it waits"}) // so it takes a stranger's roster
 
 		theirs := bus.Handshake(&w.Node)
 		theirs.Role = c.role
@@ -42,5 +44,20 @@ func TestAHelloFromAcrossARecovery(t *testing.T) {
 		if adopted := w.Roster.Load().Revision > 0; adopted != (c.recovered == 5) {
 			t.Errorf("%s: its roster was adopted: %v", name, adopted)
 		}
+	}
+}
+
+// Rule R125. The caller is turned away, so that it repeats the handshake until this node needs its roster or has it.
+func TestAStartingNodeTakesNoRosterFromACaller(t *testing.T) {
+	w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
+	w.Cluster.Origin.Store(&bus.Origin{Incarnation: [16]byte{1}})
+
+	clone := bus.Handshake(&w.Node)
+	clone.Name = "db-1"
+	clone.Roster = shard.Roster{Revision: 1, Slots: []shard.Slot{{Name: "db-1", Address: "clone:7400", Status: shard.SlotActive}}}
+
+	rejection := checkHello(w, peer.Introduce(wire.Hello, 1, clone), &net.TCPAddr{})
+	if rejection == nil || rejection.Code != wire.Unavailable || w.Roster.Load().Revision > 0 {
+		t.Errorf("got the response %+v and the roster %+v, want a refusal and no change", rejection, w.Roster.Load())
 	}
 }

@@ -35,6 +35,7 @@ func Load(mine Process, l shard.Layout, t Timing, saved []SavedEntry, now int64)
 		lastContact:   make([]int64, shard.MaxNodes),
 		peers:         slices.Repeat([]peer{{silentSince: now, askingSince: now}}, shard.MaxNodes),
 		lastLeader:    shard.NoNode,
+		ledAt:         now,
 		leaderHeardAt: now,
 		tickedAt:      now,
 		watchedAt:     now,
