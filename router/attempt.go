@@ -111,6 +111,7 @@ func measureRequest(w *Wave, op *Operation) {
 		w.meter = wire.NewMeter()
 	}
 	op.size = wire.Measure(w.meter, op.request) + numbers*wire.MaxNumberSize
+	w.size += op.size
 	if op.size > wire.MaxRequest {
 		op.Outcome.Err = tooLargeError(op.size)
 	}
@@ -159,7 +160,7 @@ func sendAttempt(router *Router, w *Wave, i int, p *pass) {
 	var taken room
 	if link != nil && isBulk {
 		var hasRoom bool
-		taken, hasRoom = takeRoom(&link.flow, int64(op.size), op.timing.Start, p.now)
+		taken, hasRoom = takeRoom(&link.flow, int64(op.size), rankOf(w), p.now)
 		if !hasRoom {
 			op.retry.waiting = false
 			op.retry.due = p.now + int64(roomPause)

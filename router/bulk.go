@@ -8,9 +8,9 @@ import (
 	"tandem/wire"
 )
 
-// Bulk writes are large ones, and those of a batch. On a slow network they would queue for seconds in the sockets on
-// their way to the leader and its backup, expire there, and be sent again. So a link has a window: it carries only as
-// many bytes of them as the network can move soon. The others wait before their attempt begins (rule R127).
+// Bulk writes are large ones, and those of a large batch. On a slow network they would queue for seconds in the sockets
+// on their way to the leader and its backup, expire there, and be sent again. So a link has a window: it carries only
+// as many bytes of them as the network can move soon. The others wait before their attempt begins (rule R127).
 const (
 	bulkBytes   = 2 << 10  // a single write of this size is a bulk write
 	firstWindow = 32 << 10 // in bytes
@@ -36,7 +36,7 @@ type flow struct {
 
 // waiter is a write that waits for room in a window.
 type waiter struct {
-	since int64 // when its operation began
+	rank  int64 // see rankOf
 	until int64 // it has left unless it asks again by then
 }
 
@@ -54,24 +54,36 @@ type transmission struct {
 	isBulk  bool
 }
 
+// isBatch reports whether a wave has several writes of one caller, which are large together.
+func isBatch(w *Wave) bool { return len(w.Operations) > 1 && !w.nested && w.size >= bulkBytes }
+
 // isBulkWrite reports whether an operation's current request is a bulk write.
 func isBulkWrite(w *Wave, op *Operation) bool {
-	isBatch := len(w.Operations) > 1 && !w.nested
-	return op.request.Kind == wire.Write && (isBatch || op.size >= bulkBytes)
+	return op.request.Kind == wire.Write && (isBatch(w) || op.size >= bulkBytes)
 }
 
-// takeRoom reports whether a bulk write may be sent now, and then adds it to the load. A write yields to an older one
-// that waits, or callers that have just been served would take all room.
-func takeRoom(f *flow, size, since, now int64) (room, bool) {
+// rankOf returns a bulk write's place among those that wait for room; the lowest goes first. Single writes precede all
+// batches. Those take turns wave by wave, because a batch may run for seconds.
+func rankOf(w *Wave) int64 {
+	if isBatch(w) {
+		return w.began + int64(time.Hour)
+	}
+
+	return w.began
+}
+
+// takeRoom reports whether a bulk write may be sent now, and then adds it to the load. A write yields to one of lower
+// rank that waits, or callers that have just been served would take all room.
+func takeRoom(f *flow, size, rank, now int64) (room, bool) {
 	eldest := f.eldest.Load()
-	if eldest != nil && eldest.since < since && now < eldest.until {
+	if eldest != nil && eldest.rank < rank && now < eldest.until {
 		return room{}, false
 	}
 
 	load := f.load.Add(size)
 	if load-size >= f.window.Load() {
 		f.load.Add(-size)
-		f.eldest.Store(&waiter{since: since, until: now + int64(3*roomPause)})
+		f.eldest.Store(&waiter{rank: rank, until: now + int64(3*roomPause)})
 		return room{}, false
 	}
 	if eldest != nil {

@@ -156,3 +156,32 @@ func TestSlowBulkWritesGiveOnlyBulkWritesLonger(t *testing.T) {
 		}
 	}
 }
+
+// A batch of costly lines keeps the window full for seconds, and others must not wait for its end.
+func TestOtherCallersPassABatchThatWaitsForRoom(t *testing.T) {
+	router, batch, p, link := bulkWave(4)
+	for i := range batch.Operations {
+		sendAttempt(router, batch, i, p)
+	}
+
+	_, small, _, _ := bulkWave(2)
+	small.size = 0
+	for i := range small.Operations {
+		small.Operations[i].Message.Record.Name = "n"
+		measureRequest(small, &small.Operations[i])
+	}
+	sendAttempt(router, small, 0, p)
+	if small.Operations[0].sent != 1 {
+		t.Error("a small batch waits for room")
+	}
+
+	_, single, _, _ := bulkWave(1)
+	single.began = batch.began + int64(time.Second)
+	sendAttempt(router, single, 0, p)
+	link.flow.load.Store(0)
+	sendAttempt(router, batch, 2, p)
+	sendAttempt(router, single, 0, p)
+	if single.Operations[0].sent != 1 || batch.Operations[2].sent != 0 {
+		t.Error("the batch has taken the room that a later, single write was waiting for")
+	}
+}

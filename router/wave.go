@@ -43,6 +43,8 @@ type Wave struct {
 	replies chan reply // has room for every reply that can be pending, so links never block
 	timer   *time.Timer
 	meter   wire.Meter // zero before the first request
+	size    int        // the sum of the sizes of the requests so far
+	began   int64      // when Do was called
 	shared  bool       // a link or a Timing still refers to this wave, so it must not be reused
 
 	nesting // zero unless the wave is nested
@@ -140,6 +142,7 @@ func Do(router *Router, w *Wave, began int64) []Operation {
 	deadline := min(began+int64(router.Config.Deadline), cmp.Or(w.Expires, math.MaxInt64))
 	p := pass{to: len(w.Operations), views: router.Views.Load(), now: host.Clock(), deadline: deadline}
 	next := alarm{wakeAt: deadline}
+	w.size, w.began = 0, p.now
 
 	unfinished := 0
 	for i := range w.Operations {
