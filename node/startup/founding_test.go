@@ -18,6 +18,7 @@ func TestARestartResumesTheFounding(t *testing.T) {
 	wiring := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 	wiring.Member = shard.MemberID(0, uuid.New())
 	wiring.Config.Indexes = "group,email:unique"
+	wiring.Config.Found = true
 
 	heard := make(chan peerHandshake, 2)
 	for _, node := range []int{1, 2} {
