@@ -46,6 +46,9 @@ const SuffixOverLimit = "exceed --witness-mb, or are older than half of --purge-
 // WitnessHasNoRoom is why a leader refuses writes until its witness has free space again, or a successor.
 const WitnessHasNoRoom = "the witness's disk is nearly full"
 
+// OnlyWitnessKnows ends the refusals of a leader that no new witness or replica can help (rule R94).
+const OnlyWitnessKnows = "; no other node can replace it, because the leader has restarted"
+
 // SuffixesOverLimit returns the indexes of the suffixes that a witness must give up. It picks those whose age, from
 // AgeOf, exceeds half of purgeWithin, unless that is 0. It then adds the largest ones until the rest fit in maxBytes
 // (rules R50 and R80).

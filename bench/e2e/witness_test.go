@@ -10,6 +10,7 @@ import (
 
 	"tandem/bench/cluster"
 	"tandem/bench/workload"
+	"tandem/internal/slow"
 	"tandem/shard"
 )
 
@@ -141,13 +142,33 @@ func TestSuccessorKeepsEveryWrite(t *testing.T) {
 	c.readAll(t, slices.Concat(early, late))
 }
 
-// startWithDownShard returns a cluster whose shard 0 waits for a second disk, and that shard's users. Its leader can
-// fill no successor, because it has restarted.
-func startWithDownShard(t *testing.T, flags ...string) (*testCluster, []workload.User) {
-	t.Helper()
+// After a purge, the leader's WAL can fill no successor.
+func TestAShardThatIsDownIsHealedAtOnce(t *testing.T) {
+	slow.Test(t, "waits for a purge beside a dead node")
+	t.Parallel()
+	plan := planTest(t, 5)
+	plan.Shards = 5
+	c := startPlan(t, plan)
+
+	c.kill(1)
+	c.awaitWitness(-1)
+	users := c.ofShardZero(named("user", "Ada", 3500)) // more than the leader can send from its memory
+	c.createInBatches(users)
+	c.runPurge()
+	c.kill(c.awaitWitness(-1))
+
+	c.readAll(t, users[:10])
+	if views, err := cluster.AskViews(c.plan.Addrs[0]); err != nil || views[0].Backup == "db-1" {
+		t.Errorf("got the views %+v (error: %v), want a new replica of shard 0", views, err)
+	}
+	c.readAll(t, users)
+}
+
+// TestOperatorAllowsOneDisk has a leader that can fill neither a successor nor a replica, because it has restarted.
+func TestOperatorAllowsOneDisk(t *testing.T) {
+	t.Parallel()
 	plan := planWithoutFailover(t, 5)
 	plan.Shards = 5
-	plan.Flags = append(plan.Flags, flags...)
 	c := startPlan(t, plan)
 	if got := c.mustTandem("allow-one-disk"); !strings.Contains(got, "nothing has changed") {
 		t.Errorf("in a healthy cluster: got %q", got)
@@ -160,24 +181,8 @@ func startWithDownShard(t *testing.T, flags ...string) (*testCluster, []workload
 	c.kill(0)
 	c.kill(witness)
 	c.relaunch(0)
-
-	return c, users
-}
-
-func TestAShardThatIsDownIsHealedAtOnce(t *testing.T) {
-	t.Parallel()
-	c, users := startWithDownShard(t)
-	c.readAll(t, users)
-
-	if views, err := cluster.AskViews(c.plan.Addrs[0]); err != nil || !views[0].InSync {
-		t.Errorf("got the views %+v (error: %v), want shard 0 on two replicas", views, err)
-	}
-}
-
-func TestOperatorAllowsOneDisk(t *testing.T) {
-	t.Parallel()
-	c, users := startWithDownShard(t, "--heal-after", "never")
-	c.awaitAdvice("db-0 does not serve shards 0", "healing is off", "tandem allow-one-disk")
+	c.awaitAdvice("db-0 does not serve shards 0", "tandem allow-one-disk")
+	c.neverAdvises("healing gives")
 
 	awaitText(t, "a user", func() (string, error) {
 		_ = c.tandemCommand("allow-one-disk").Run() // it covers only the shards that have begun to wait

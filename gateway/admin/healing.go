@@ -92,25 +92,24 @@ func healingFindings(n api.NodeOverview) []api.Finding {
 	return []api.Finding{degraded(n.Healing.Detail, fmt.Sprintf(action, n.Name))}
 }
 
-// healingOf returns the healing of the node with a name, or nil if there is none.
-func healingOf(nodes []api.NodeOverview, name string) *api.Healing {
-	if i := slices.IndexFunc(nodes, func(n api.NodeOverview) bool { return n.Name == name }); i >= 0 {
+// healingOf returns the healing that would end a shard's wait for a second disk, or nil if none can.
+func healingOf(nodes []api.NodeOverview, s api.ShardOverview) *api.Healing {
+	canFill := s.Witness != "" && !s.UsersUnknown && !strings.HasSuffix(s.Reason, shard.OnlyWitnessKnows)
+	if i := slices.IndexFunc(nodes, func(n api.NodeOverview) bool { return n.Name == s.Backup }); i >= 0 && canFill {
 		return nodes[i].Healing
 	}
 
 	return nil
 }
 
-// isHealingAll reports whether healing will soon end the outage of all the unserved shards: their leaders respond, and
-// their backups are being replaced, or are about to be.
+// isHealingAll reports whether healing is ending the outage of all the unserved shards, or is about to.
 func isHealingAll(o *api.Overview, unserved []int) bool {
 	const soon = 10 // seconds
 
 	for _, s := range o.Shards {
-		h := healingOf(o.Nodes, s.Backup)
+		h := healingOf(o.Nodes, s)
 		isDue := h != nil && (h.State == textapi.HealingRunning || (h.State == textapi.HealingPending && h.Seconds <= soon))
-		hasLeader := s.Witness != "" && !s.UsersUnknown
-		if slices.Contains(unserved, s.Shard) && !(isDue && hasLeader) {
+		if !isDue && slices.Contains(unserved, s.Shard) {
 			return false
 		}
 	}

@@ -119,7 +119,7 @@ func unservedWitnessFindings(groups []witnessGroup, nodes []api.NodeOverview) (f
 		case !g.UsersUnknown: // the leader responds
 			f.What = fmt.Sprintf("%s does not serve shards %s: %s", g.Leader, g.numbers, g.Reason)
 			f.Action = secondDiskAdvice(g)
-			if h := healingOf(nodes, g.Backup); h != nil {
+			if h := healingOf(nodes, g.ShardOverview); h != nil {
 				f.Action = h.Detail + ". Until then, " + f.Action
 			}
 		default:

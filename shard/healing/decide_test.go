@@ -228,6 +228,7 @@ func TestAShardThatIsDownHealsWithinSeconds(t *testing.T) {
 	for name, prepare := range map[string]func(*views.State){
 		"no operation": func(*views.State) {},
 		"a healing":    func(s *views.State) { s.Topology = shard.Healed(s.Topology, without1, s.Views) },
+		"a rebalance":  func(s *views.State) { s.Topology.Operation.Kind = shard.Rebalance }, // db-1 stays in the ring
 		"a drain": func(s *views.State) {
 			s.Topology = shard.Healed(s.Topology, without1, s.Views)
 			s.Topology.Operation.Healing = false

@@ -22,7 +22,7 @@ type Progress struct {
 // requests for longer than a recovery takes.
 func ProgressOf(r *replica.State, records, lag uint64, stuck bool) Progress {
 	intact := r.Damage.Reason == "" && r.Scrub.Dispute == "" && !r.Restarted
-	needsOnlyDisk := intact && shard.Witnessed(r.View) && !replica.IsDoubtful(r)
+	needsOnlyDisk := intact && shard.Witnessed(r.View) && !r.Leading.Inherited // see replica.LearnerBlocked
 
 	return Progress{
 		Intact:  intact,

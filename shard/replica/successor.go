@@ -44,7 +44,7 @@ func onSuccessorChosen(r *State, e *Event) {
 func whyNoSuccessor(r *State) string {
 	switch {
 	case r.Leading.Inherited: // only the witness can tell whether the log has every acknowledged write (rule R94)
-		return "; no other node can replace it, because the leader has restarted"
+		return shard.OnlyWitnessKnows
 	case r.Leading.SuffixPruned:
 		return "; no other node can replace it, because the leader's WAL no longer has its writes"
 	}
