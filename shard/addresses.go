@@ -94,14 +94,9 @@ func WhyClone(r *Resident, caller *Greeting, host string) string {
 		"copy, and give it a --nodes without the original's addresses", caller.Name, r.Address, host)
 }
 
-// Supersedes reports whether a node that knows the roster old adopts r. Addresses may be added to a revision, but are
-// never given up (rule R103).
-func Supersedes(r, old Roster) bool {
-	if HasAddresses(r) != HasAddresses(old) {
-		return HasAddresses(r) && r.Revision >= old.Revision
-	}
-
-	return r.Revision > old.Revision
+// IsNews reports whether a roster is later than the known one, or has the addresses that it lacks (rule R103).
+func IsNews(r, known Roster) bool {
+	return r.Revision > known.Revision || (r.Revision == known.Revision && HasAddresses(r) && !HasAddresses(known))
 }
 
 // TakesRosterFrom reports whether a node may adopt a caller's roster. Clones that have changed their own would lead it

@@ -110,7 +110,7 @@ func TestACloneNeverDisplacesItsOriginal(t *testing.T) {
 	argv[slices.Index(argv, "--listen")+1] = fmt.Sprint("127.0.0.1:", freePorts(t, 1))
 	c.start(0)
 	clone := c.launch("clone", argv)
-	defer dev.StopProcesses([]dev.Process{clone}, 0)
+	defer dev.StopProcesses([]dev.Process{clone}, dev.StopGrace)
 	c.awaitLog(t, "clone", "db-0 already runs at "+c.plan.Addrs[0])
 	c.awaitAdvice("stop a copy of a node")
 
