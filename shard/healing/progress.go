@@ -18,16 +18,14 @@ type Progress struct {
 	Sent    float64 `json:"sent,omitempty"`    // the fraction of a snapshot that the backup was sent
 }
 
-// ProgressOf returns the progress of a leader that has the given number of records. stuck means that it has refused
-// requests for longer than a recovery takes.
-func ProgressOf(r *replica.State, records, lag uint64, stuck bool) Progress {
+// ProgressOf returns the progress of a leader that has the given number of records.
+func ProgressOf(r *replica.State, records, lag uint64, now int64) Progress {
 	intact := r.Damage.Reason == "" && r.Scrub.Dispute == "" && !r.Restarted
-	needsOnlyDisk := intact && shard.Witnessed(r.View) && !r.Leading.Inherited // see replica.LearnerBlocked
 
 	return Progress{
 		Intact:  intact,
 		Blocked: !intact || (r.Learner != nil && replica.LearnerBlocked(r) != ""),
-		Down:    needsOnlyDisk && (stuck || replica.SecondDiskError(r) != ""),
+		Down:    intact && replica.NeedsNewReplica(r, now),
 		Lag:     lag,
 		Sent:    min(1, float64(r.Repair.Users)/float64(max(1, records))),
 	}
@@ -48,7 +46,7 @@ func watchMoves(w *Watch, state *views.State, progress []Progress, timing Timing
 			blocked = blocked || w.nodes[v.Backup].stalled >= timing.Stall
 		}
 
-		// During its cutover, a leader has another reason to refuse requests.
+		// A move that has begun keeps its priority, even while the leader tries a successor again.
 		timers := &w.shards[s]
 		learns := t.Learners[s] != shard.NoNode
 		timers.down = !v.InSync && ((progress != nil && progress[s].Down) || (timers.down && learns))

@@ -52,6 +52,17 @@ func whyNoSuccessor(r *State) string {
 	return ""
 }
 
+// NeedsNewReplica reports whether a leader waits for a second disk that no successor is going to give it. A restarted
+// leader does not count, because it fills no replica either (rule R94).
+func NeedsNewReplica(r *State, now int64) bool {
+	lateFrom := r.Leading.WitnessLateFrom
+	if r.Witness == nil || lateFrom == 0 || r.Leading.Inherited || fillsSuccessor(r) {
+		return false
+	}
+
+	return r.Leading.SuffixPruned || now-lateFrom > hangsAfter+lag.Recovery(r.Lag)
+}
+
 // onSuccessorEvent handles an event of a leader's stream to the successor, and sends what that needs next.
 func onSuccessorEvent(r *State, e *Event, out []Effect) []Effect {
 	w := r.Witness

@@ -38,3 +38,25 @@ func TestRestartedLeaderFillsNoSuccessor(t *testing.T) {
 		}
 	}
 }
+
+// A healing copies whole shards, so it must not forestall a successor.
+func TestANewReplicaIsNeededOnlyIfNoSuccessorComes(t *testing.T) {
+	for name, c := range map[string]struct {
+		leading Leading
+		filled  int // the node at the end of the leader's stream; 2 is the witness
+		now     int64
+		needs   bool
+	}{
+		"the witness keeps up":        {Leading{SuffixPruned: true}, 2, 9 * second, false},
+		"a successor may be chosen":   {Leading{WitnessLateFrom: 1}, 2, 3 * second, false},
+		"a successor is being filled": {Leading{WitnessLateFrom: 1}, 3, 9 * second, false},
+		"none has been found":         {Leading{WitnessLateFrom: 1}, 2, 9 * second, true},
+		"the WAL can fill none":       {Leading{WitnessLateFrom: 1, SuffixPruned: true}, 2, second, true},
+		"the leader has restarted":    {Leading{WitnessLateFrom: 1, Inherited: true}, 2, 9 * second, false},
+	} {
+		r := State{View: witnessed, Leading: c.leading, Witness: &WitnessStream{Node: c.filled}}
+		if got := NeedsNewReplica(&r, c.now); got != c.needs {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

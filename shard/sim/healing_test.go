@@ -5,7 +5,6 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/healing"
-	"tandem/shard/replica"
 	"tandem/shard/views"
 )
 
@@ -67,9 +66,7 @@ func (w *simWorld) surveyLeaders(all []shard.View, heard []bool) []healing.Progr
 		if n := w.nodes[v.Leader]; heard[v.Leader] && n.up {
 			last := n.disk.shards[s].last
 			lag := last - min(last, w.nodes[v.Backup].disk.shards[s].last)
-			r, now := n.replicas[s], w.clock(n)
-			stuck := replica.NotAccepting(r, now) != "" && !replica.IsRecovering(r, now)
-			progress[s] = healing.ProgressOf(r, uint64(n.users[s]), lag, stuck)
+			progress[s] = healing.ProgressOf(n.replicas[s], uint64(n.users[s]), lag, w.clock(n))
 		}
 	}
 
