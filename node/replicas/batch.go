@@ -41,7 +41,7 @@ func awaitBatch(l *loop) (inspector chan<- []bus.ReplicaInfo) {
 		addTicks(l)
 
 	case <-l.nextTurn:
-		l.nextTurn = nil
+		l.turn, l.nextTurn = replica.Turn{}, nil
 
 	case request := <-inbox.Scans:
 		l.batch = openScan(l.wiring, l.byShard[request.Shard], request, &l.scanBuffer, l.batch)
