@@ -51,7 +51,7 @@ type request struct {
 	survey     uint64             // for a get, or without a message for its survey: the revision
 	epoch      uint64             // for a get with a survey
 	progress   chan<- struct{}    // for a list: signaled for each partial response
-	room       room               // for a bulk write; whoever replies gives it back
+	room       room               // for a bulk write; it is released with the reply
 
 	// The link sets the following fields.
 	written int64          // when the frame was encoded

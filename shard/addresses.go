@@ -96,12 +96,14 @@ func WhyClone(r *Resident, caller *Greeting, host string) string {
 
 // IsNews reports whether a roster is later than the known one, or has the addresses that it lacks (rule R103).
 func IsNews(r, known Roster) bool {
-	return r.Revision > known.Revision || (r.Revision == known.Revision && HasAddresses(r) && !HasAddresses(known))
+	addsAddresses := HasAddresses(r) && !HasAddresses(known)
+
+	return r.Revision > known.Revision || (r.Revision == known.Revision && addsAddresses)
 }
 
 // TakesRosterFrom reports whether a node may adopt a caller's roster. Clones that have changed their own would lead it
-// to their addresses. So a stranger is believed only by a node that is lost, and has never reached another process in
-// the stranger's place (rule R125).
+// to their addresses. So only a node that is lost accepts one from a caller that is not the resident, and only if it
+// has never reached any process at that node's address (rule R125).
 func TakesRosterFrom(r *Resident, caller *Greeting, isLost bool) bool {
 	return IsResident(r, caller.Member, caller.Nonce) || (isLost && r.Nonce == 0)
 }

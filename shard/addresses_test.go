@@ -49,7 +49,7 @@ func TestOnlyTheProcessAtANodesAddressTakesPart(t *testing.T) {
 }
 
 // Rule R125. Clones form a majority of their own, in which an operator can give a node the clone's address.
-func TestOnlyALostNodeTakesAStrangersRoster(t *testing.T) {
+func TestOnlyALostNodeTakesAnyCallersRoster(t *testing.T) {
 	const store = 1<<40 + 1
 	caller := Greeting{Member: store, Nonce: 8}
 

@@ -26,7 +26,7 @@ func TestAHelloFromAcrossARecovery(t *testing.T) {
 	} {
 		w := nodetest.Wiring(t, t.TempDir(), nodetest.Layout, 0)
 		w.Cluster.Origin.Store(&bus.Origin{Incarnation: [16]byte{1}, Recovered: 5})
-		w.Bootstrap.Store(&views.Bootstrap{Reason: "it waits"}) // so it takes a stranger's roster
+		w.Bootstrap.Store(&views.Bootstrap{Reason: "it waits"}) // so it accepts any caller's roster
 
 		theirs := bus.Handshake(&w.Node)
 		theirs.Role = c.role

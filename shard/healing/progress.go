@@ -49,7 +49,9 @@ func watchMoves(w *Watch, state *views.State, progress []Progress, timing Timing
 		// A move that has begun keeps its priority, even while the leader tries a successor again.
 		timers := &w.shards[s]
 		learns := t.Learners[s] != shard.NoNode
-		timers.down = !v.InSync && ((progress != nil && progress[s].Down) || (timers.down && learns))
+		reportsDown := progress != nil && progress[s].Down
+		keepsPriority := timers.down && learns
+		timers.down = !v.InSync && (reportsDown || keepsPriority)
 
 		timers.retryIn = max(0, timers.retryIn-elapsed)
 		if blocked {

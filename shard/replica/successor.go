@@ -56,7 +56,8 @@ func whyNoSuccessor(r *State) string {
 // leader does not count, because it fills no replica either (rule R94).
 func NeedsNewReplica(r *State, now int64) bool {
 	lateFrom := r.Leading.WitnessLateFrom
-	if r.Witness == nil || lateFrom == 0 || r.Leading.Inherited || fillsSuccessor(r) {
+	witnessIsLate := r.Witness != nil && lateFrom > 0
+	if !witnessIsLate || r.Leading.Inherited || fillsSuccessor(r) {
 		return false
 	}
 
