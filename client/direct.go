@@ -80,6 +80,7 @@ func (t directTransport) do(ctx context.Context, op Op) (user User, err error) {
 	r := t.router.Load()
 	setOperation(&w.Operations[0], r.Layout, &op, t.private)
 	outcome := &router.Do(r, w, host.Clock())[0].Outcome
+	router.ExplainMismatch(r, &w.Operations[0])
 
 	if err = errorOf(ctx, &op, outcome); err == nil && op.kind != shard.Delete {
 		user = userFromRecord(&outcome.Message.Record, api.Include{TagSuffix: outcome.TagSuffix, Hidden: hiddenBy(&t, r)})
@@ -148,6 +149,7 @@ func (t directTransport) writeAll(ctx context.Context, ops []Op, results []Resul
 	router.Do(t.router.Load(), w, host.Clock())
 
 	for i := range ops {
+		router.ExplainMismatch(t.router.Load(), &w.Operations[i])
 		outcome := &w.Operations[i].Outcome
 		results[i].Err = errorOf(ctx, &ops[i], outcome)
 		if results[i].Err == nil && ops[i].kind != shard.Delete {

@@ -143,6 +143,8 @@ func publicError(ctx, life context.Context, err error) error {
 		e.Class = ErrNotUnique
 	case problem.Code == api.CodeScanRefused:
 		e.Class = ErrScanRefused
+	case e.Class == ErrPreconditionFailed && strings.HasPrefix(problem.Detail, api.ConditionParameter+":"):
+		e.Detail = problem.Detail
 	case e.Class == ErrPreconditionFailed:
 		e.Detail = "the user " + failsPrecondition // the gateway explains it in terms of HTTP headers
 	case e.Class != nil: // the status has decided

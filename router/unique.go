@@ -6,8 +6,10 @@ import (
 
 	"tandem/internal/host"
 	"tandem/shard"
+	"tandem/shard/search"
 	"tandem/shard/unique"
 	"tandem/wire"
+	"tandem/wire/api"
 	"tandem/wire/peer"
 )
 
@@ -153,6 +155,21 @@ func timeTaken(answered []Operation, now int64) (took int64) {
 
 // ReplyOf returns the response in an outcome. That of a rejected write names the field.
 func ReplyOf(o *Outcome) shard.Reply { return peer.OutcomeOf(o.Message) }
+
+// ExplainMismatch sets the detail of a finished write whose user does not match its filter. The leader has returned the
+// user as it has tested it, so it need not spend its loop on words.
+func ExplainMismatch(router *Router, op *Operation) {
+	m := op.Outcome.Message
+	if m == nil || m.Result != shard.Mismatch || m.Record.ID == "" || len(op.Message.If) == 0 {
+		return
+	}
+
+	uniques := search.AppendUniqueFields(nil, router.Views.Load().Constraints.List)
+	matcher := search.NewMatcher(&search.Query{Terms: search.IgnoreCase(op.Message.If, uniques)})
+	if !search.Matches(matcher, &m.Record) {
+		m.Detail = api.ConditionParameter + ": " + search.Explain(matcher)
+	}
+}
 
 // writesUser reports whether an operation's current request can change a user.
 func writesUser(op *Operation) bool {

@@ -170,6 +170,7 @@ func executeShard(service *Service, c *call, queue []*batchLine, start int64, do
 			if line.kind == getKind {
 				buffer = make([]byte, 0, usualUserBytes)
 			}
+			router.ExplainMismatch(service.Router, &wave.Operations[i])
 			line.result = outcomeResponse(line.user.ID, &wave.Operations[i], line.kind.success, include, buffer)
 
 			if line.next != nil {

@@ -91,7 +91,7 @@ func conditionOn(list api.TagList, current api.EntityTag) shard.Condition {
 func unmetDetail(unmet shard.Unmet, conditions *api.Preconditions, current *shard.Record) string {
 	switch {
 	case unmet == 0:
-		return `if: the user does not match the condition; a missing value satisfies no comparison, and "5" is not 5`
+		return "if: the user does not match the condition"
 	case unmet == shard.UnlessUnmet && current.LSN == 0:
 		return "If-None-Match: the resource exists"
 	case unmet == shard.UnlessUnmet && conditions.IfNoneMatch.Kind == shard.AnyVersion:

@@ -62,6 +62,40 @@ func Check(edits []shard.Edit, patch string) *attributes.Fault {
 	return nil
 }
 
+// CheckPatch returns the fault of a merge patch that would turn a stored number or array into an object, or nil. Such a
+// patch is nearly always another store's operator, as in {"credits":{"$inc":1}}, or a position, as in {"roles":{"0":…}}.
+func CheckPatch(stored, patch string) *attributes.Fault {
+	type pair struct{ place, stored, patch string }
+
+	for open := append(make([]pair, 0, 4), pair{"attributes", stored, patch}); len(open) > 0; open = open[1:] {
+		for members := open[0].patch; attributes.HasMember(members); {
+			name, afterName := attributes.Next(members)
+			var change string
+			change, members = attributes.Next(afterName)
+			if change[0] != '{' {
+				continue
+			}
+			member := search.FromKey(open[0].stored, name+":")
+			if member == "" {
+				continue
+			}
+
+			key, _ := jsontext.AppendUnquote(nil, name) // the patch is in normal form
+			value, _ := attributes.Next(member)
+			inner := pair{open[0].place + "." + string(key), value, change}
+			switch kind := typeOf(value); kind {
+			case "an object":
+				open = append(open, inner)
+			case "a number", "an array":
+				return &attributes.Fault{Place: inner.place, Reason: "an update does not turn " + kind + " into an object; " +
+					`compute with "increment", "add" or "remove" beside "attributes", or first set it to null`}
+			}
+		}
+	}
+
+	return nil
+}
+
 // overlap reports whether one path is the other, or leads into it. Each key is quoted, so none is the start of another.
 func overlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 

@@ -42,12 +42,12 @@ func ValueOf(name string, user *shard.Record) search.FieldValue {
 		}
 
 		keys := strings.Split(`"`+strings.ReplaceAll(below, ".", `":."`)+`":`, ".") // each as JSON, with its colon
-		plain, _ := search.AppendValues(make([]string, 0, 1), member, keys, false)
+		plain, _ := search.AppendValues(make([]string, 0, 1), member, keys, search.NoArrays)
 		if len(plain) > 0 {
 			value = plain[0]
 			break
 		}
-		members, _ := search.AppendValues(make([]string, 0, 8), member, keys, true)
+		members, _ := search.AppendValues(make([]string, 0, 8), member, keys, search.AllArrays)
 		if len(members) > 0 {
 			value = "[" + strings.Join(members, ",") + "]"
 		}

@@ -12,7 +12,7 @@ import (
 // The index of a field other than email and group lists each user under at least one index value. No index value begins
 // with another, and they sort in five sections:
 //
-//	a boolean, number or string    its ascending rank; the user then has no other index value
+//	a boolean, number or string    its ascending rank, for a time in rankForm; the user then has no other index value
 //	an element of an array         elementMark, and the element's rank
 //	a key of an object             keyMark, and the key's rank; the object may be an element
 //	too many elements and keys     crowdedValue, instead of them all
@@ -72,12 +72,16 @@ func IndexValues(buffer []IndexValue, name string, v FieldValue, isSparse bool) 
 	case v.JSON[0] == '[':
 		members = appendElements(members[:0], v.JSON)
 	case v.JSON[0] != '{':
-		return append(values, IndexValue{Text: string(appendRank(text, appendKey(key, v.JSON), false))})
+		key = appendKey(key, v.JSON)
+		if name != "name" {
+			key = convertTime(key, 0, rankForm)
+		}
+		return append(values, IndexValue{Text: string(appendRank(text, key, false))})
 	}
 
 	// List each member that is a scalar, and the keys of each that is an object.
 	for _, member := range members {
-		key = appendKey(key[:0], member)
+		key = convertTime(appendKey(key[:0], member), 0, rankForm)
 		if key[0] != otherKey {
 			text = appendRank(append(text[:0], elementMark...), key, false)
 			values = append(values, IndexValue{Text: string(text)})
@@ -168,15 +172,23 @@ func Proves(m *Matcher, field, value string) bool {
 		return false
 	}
 	key := []byte(strings.ReplaceAll(strings.TrimSuffix(rank, rankEnd), "\x00\x01", "\x00")) // undoes appendRank
+	instant := convertTime(slices.Clone(key), 0, instantForm)
+	isConverted := instant[0] == timeKey && key[len(key)-1] == convertedMark
 
 	for i := 0; i < len(m.steps); {
 		s := &m.steps[i]
 		advance := s.Else
-		comparesKeys := !s.caseless && s.Op != Present && s.operator.test != nil
+		comparesKeys := s.Op != Present && s.operator.test != nil && s.measure == 0
+		key := key
+		if s.timed {
+			key = instant
+		}
 
-		oneElementSuffices := s.members && s.Op != NotEqual
+		oneElementSuffices := s.reach == AllArrays && s.Op != NotEqual
 		switch {
-		case s.Field != field || !comparesKeys:
+		case s.Field != field || !comparesKeys || s.caseless:
+			return false
+		case isConverted && !s.timed: // the user has another spelling
 			return false
 		case testsSpelling(s.Op) && !bytes.Equal(key, s.key): // a key does not show the spelling
 			return false

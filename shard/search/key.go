@@ -15,6 +15,7 @@ const (
 	booleanKey = iota + 1
 	numberKey
 	stringKey
+	timeKey         // only in comparisons; see convertTime
 	otherKey = 0xff // null, an array or an object
 )
 

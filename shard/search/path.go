@@ -2,8 +2,11 @@ package search
 
 import (
 	"encoding/binary"
+	"encoding/json/jsontext"
 	"math/bits"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"tandem/shard/attributes"
 )
@@ -89,31 +92,44 @@ func nesting(c byte) int {
 	return 0
 }
 
-// AppendValues appends the values that lie under a path of further names in text, a result of FromKey. With members, an
-// array under a key stands for its elements. An object at the end of the path may be cut to its first two bytes.
-// inArray reports whether it has entered an array.
+// Reach says which arrays stand for their elements.
+type Reach int
+
+// The reaches.
+const (
+	NoArrays     Reach = iota
+	ArraysOnPath       // but not one at its end
+	AllArrays
+)
+
+// AppendValues appends the values that lie under a path of further names in text, a result of FromKey. Except with
+// ArraysOnPath, an object at the end of the path may be cut to its first two bytes. inArray reports whether it has
+// entered an array.
 //
-//	text                     path  members  values
-//	:{"b":[1,2]}}            "b":  false    [1,2]
-//	:[{"b":1},{"b":[2,3]}]}  "b":  true     1, 2 and 3
-func AppendValues(values []string, text string, path []string, members bool) (_ []string, inArray bool) {
+//	text                     path  reach         values
+//	:{"b":[1,2]}}            "b":  NoArrays      [1,2]
+//	:[{"b":1},{"b":[2,3]}]}  "b":  ArraysOnPath  1 and [2,3]
+//	:[{"b":1},{"b":[2,3]}]}  "b":  AllArrays     1, 2 and 3
+func AppendValues(values []string, text string, path []string, reach Reach) (_ []string, inArray bool) {
 	entered := 0 // the objects and arrays that are open
 	objects := 0 // the objects among those; the keys of the innermost are compared with path[objects-1]
 
 	// text always begins with the punctuation that precedes the next name or value.
 	for text != "" && (entered > 0 || text[0] == ':') {
+		entersArray := reach == AllArrays || (reach == ArraysOnPath && objects < len(path))
+
 		switch before := text[0]; {
 		case before == '}', before == ']': // leave an object or an array
 			objects += nesting(before)
 			entered--
 			text = text[1:]
 		case text[1] == '{' && objects < len(path), // enter an object on the path
-			text[1] == '[' && members && before == ':': // or an array, unless it is an element itself
+			text[1] == '[' && entersArray && before == ':': // or an array, unless it is an element itself
 			objects += nesting(text[1])
 			inArray = inArray || text[1] == '['
 			entered++
 			text = text[1:]
-		case text[1] == '{' && entered == 0: // it only matters whether an object is empty, so leave it unread
+		case text[1] == '{' && entered == 0 && reach != ArraysOnPath: // it only matters whether it is empty
 			return append(values, text[1:3]), false
 		default: // skip a member that is off the path, or take a value at its end
 			item, rest := attributes.Next(text)
@@ -129,3 +145,38 @@ func AppendValues(values []string, text string, path []string, members bool) (_ 
 
 	return values, inArray
 }
+
+// measureOf returns the size or the type of a JSON value in normal form, as JSON. sought is what that is compared with.
+// A value without a size has null.
+func measureOf(measure Op, value, sought string) string {
+	if measure == TypeOf {
+		if name, ok := typesByInitial[value[0]]; ok {
+			return name
+		}
+		if sought == `"integer"` && !strings.ContainsAny(value, ".eE") {
+			return sought
+		}
+		return `"number"`
+	}
+
+	size := 0
+	switch value[0] {
+	case '"':
+		text, _ := jsontext.AppendUnquote(make([]byte, 0, 64), value) // the normal form is valid
+		size = utf8.RuneCount(text)
+	case '[', '{':
+		for rest := value; len(rest) > len("[]"); {
+			if rest[0] != ':' {
+				size++
+			}
+			_, rest = attributes.Next(rest)
+		}
+	default:
+		return "null"
+	}
+
+	return strconv.Itoa(size)
+}
+
+var typesByInitial = map[byte]string{'n': `"null"`, 't': `"boolean"`, 'f': `"boolean"`, '"': `"string"`, '[': `"array"`,
+	'{': `"object"`}

@@ -4,6 +4,7 @@ import (
 	"encoding/json/jsontext"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"tandem/shard"
@@ -73,6 +74,11 @@ func Required(terms []Term, field string) (index int, value string, found bool) 
 		canBeSkipped := reach > i
 		reach = max(reach, i+int(max(t.Then, t.Else)))
 
+		if t.Op == Element { // its terms are tested as a whole, so none may be taken out
+			size, _ := strconv.Atoi(t.Value)
+			reach = max(reach, i+1+size)
+		}
+
 		op := t.Op &^ Caseless
 		isEquality := op == Equal || op == HasText || op == HasLooseText
 		mustHold := !canBeSkipped && t.Then == 1 && t.Else == 0
@@ -115,16 +121,22 @@ func AppendUniqueFields(fields []UniqueField, constraints []shard.Constraint) []
 	return fields
 }
 
-// IgnoreCase returns terms in which a test is Caseless if its field's constraint is, and its operator can be.
+// IgnoreCase returns terms in which a test is Caseless if its field's constraint is, and its operator can be. So is one
+// for a time in any unique attribute, which then compares as a text: a constraint knows only the spelling.
 func IgnoreCase(terms []Term, uniques []UniqueField) []Term {
+	given := terms
 	for _, u := range uniques {
-		if !shard.HasOption(u.Field, shard.IgnoreCase) {
-			continue
-		}
+		for i, t := range given {
+			if t.Field != u.Path || !OperatorOf(t.Op).folds {
+				continue
+			}
 
-		terms = slices.Clone(terms)
-		for i, t := range terms {
-			if t.Field == u.Path && OperatorOf(t.Op).folds {
+			key := append([]byte{stringKey}, strings.Trim(t.Value, `"`)...) // a time has no escapes
+			isTime := t.Field[0] == '"' && t.Op <= Has && convertTime(key, 0, instantForm)[0] == timeKey
+			if isTime || shard.HasOption(u.Field, shard.IgnoreCase) {
+				if &terms[0] == &given[0] {
+					terms = slices.Clone(given)
+				}
 				terms[i].Op |= Caseless
 			}
 		}
@@ -154,5 +166,5 @@ func IsValid(q *Query) bool {
 		}
 	}
 
-	return q.Order == "" || isField(q.Order)
+	return (q.Order == "" || isField(q.Order)) && IsBounded(q.Terms)
 }

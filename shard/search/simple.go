@@ -45,12 +45,13 @@ func SetBound(q *SimpleQuery, field string, op Op, ms int64) (ok bool) {
 	return true
 }
 
-// Bound returns the term that requires a time to compare by op with ms since 1970.
-func Bound(field string, op Op, ms int64) Term { return require(field, op, strconv.FormatInt(ms, 10)) }
+// Bound returns the condition that a time compares by op with ms since 1970.
+func Bound(field string, op Op, ms int64) *Clause {
+	return condition(field, op, strconv.FormatInt(ms, 10))
+}
 
-// require returns a term that rejects the users who fail its test.
-func require(field string, op Op, value string) Term {
-	return Term{Field: field, Op: op, Value: value, Then: 1}
+func condition(field string, op Op, value string) *Clause {
+	return &Clause{Terms: []Term{{Field: field, Op: op, Value: value}}}
 }
 
 // CheckText returns why a text cannot be part of a query, or "". The reason does not quote the text.
@@ -65,24 +66,24 @@ func CheckText(text string) string {
 	return ""
 }
 
-// Compile returns the terms that require both f and q. In a parameter that exact does not name, a plus may be a space:
-// most HTTP libraries encode a space so, while people type the plus of an email as it is.
-func Compile(f shard.Filter, q *SimpleQuery, exact []string) (terms []Term) {
+// Conditions returns those of both f and q. In a parameter that exact does not name, a plus may be a space: most HTTP
+// libraries encode a space so, while people type the plus of an email as it is.
+func Conditions(f shard.Filter, q *SimpleQuery, exact []string) (all []*Clause) {
 	if f.Fields&shard.HasGroup != 0 {
-		terms = append(terms, require("group", Equal, strconv.FormatInt(f.Group, 10)))
+		all = append(all, condition("group", Equal, strconv.FormatInt(f.Group, 10)))
 	}
 	if f.Fields&shard.HasEmail != 0 {
-		terms = append(terms, require("email", Equal, Quote(f.Email)))
+		all = append(all, condition("email", Equal, Quote(f.Email)))
 	}
 
 	if q.CreatedAfter != 0 {
-		terms = append(terms, Bound("created", Greater, q.CreatedAfter))
+		all = append(all, Bound("created", Greater, q.CreatedAfter))
 	}
 	if q.CreatedBefore != 0 {
-		terms = append(terms, Bound("created", Less, q.CreatedBefore))
+		all = append(all, Bound("created", Less, q.CreatedBefore))
 	}
 	if q.UpdatedAfter != 0 {
-		terms = append(terms, Bound("updated", Greater, q.UpdatedAfter))
+		all = append(all, Bound("updated", Greater, q.UpdatedAfter))
 	}
 
 	for _, a := range q.Attributes {
@@ -90,11 +91,11 @@ func Compile(f shard.Filter, q *SimpleQuery, exact []string) (terms []Term) {
 		if strings.Contains(a.Key+a.Text, "+") && !slices.Contains(exact, shard.AttributePrefix+a.Key) {
 			op = HasLooseText
 		}
+		c := condition(Path("", strings.Split(a.Key, ".")...), op, Quote(a.Text))
 		if strings.Contains(a.Key, ".") { // either a path, or a key with a dot
-			nested := Path("", strings.Split(a.Key, ".")...)
-			terms = append(terms, Term{Field: nested, Op: op, Value: Quote(a.Text), Then: 2, Else: 1})
+			c.Terms = append(c.Terms, Term{Field: Path("", a.Key), Op: op, Value: Quote(a.Text)})
 		}
-		terms = append(terms, require(Path("", a.Key), op, Quote(a.Text)))
+		all = append(all, c)
 	}
 
 	plusSeparates := !slices.Contains(exact, "q")
@@ -105,8 +106,8 @@ func Compile(f shard.Filter, q *SimpleQuery, exact []string) (terms []Term) {
 		words = []string{q.Text}
 	}
 	for _, word := range words {
-		terms = append(terms, require("", Contains, Quote(word)))
+		all = append(all, condition("", Contains, Quote(word)))
 	}
 
-	return terms
+	return all
 }

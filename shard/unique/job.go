@@ -27,11 +27,10 @@ type Job struct {
 	slowest  int64  // the longest Known.Took so far, up to maxTook
 	delayed  bool   // it has paused, or one of its requests has needed a retry
 
-	user    shard.Record  // only the id is set, unless the write is a create
-	wanted  []Value       // the values to reserve; only a write can want several
-	tokens  []shard.Token // those that the last round of reservations has granted
-	written bool          // the user's leader has found that the write lacks only tokens
-	taken   Value         // a wanted value that another user has
+	user   shard.Record  // only the id is set, unless the write is a create
+	wanted []Value       // the values to reserve; only a write can want several
+	tokens []shard.Token // those that the last round of reservations has granted
+	taken  Value         // a wanted value that another user has
 
 	met     []owner  // the users to fence before the wanted values can be taken over
 	owners  []string // of the reservation that was read last; a lookup removes those that it has asked

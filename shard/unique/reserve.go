@@ -119,12 +119,10 @@ func onFenced(job *Job, replies []shard.Reply) Next {
 
 	isRefused := job.goal == writing && len(job.holders) > 0
 	switch {
-	case isRefused && job.written:
-		return refusal(job.taken)
 	case isRefused:
 		// The write may be the retry of one that has succeeded, or fail for a reason that takes precedence. Only the
-		// user's leader knows.
-		return single(WriteUser, shard.Change{ID: job.user.ID})
+		// user's leader knows. It must also remember the rejection (rule R128), which a token without a version reports.
+		return single(WriteUser, shard.Change{ID: job.user.ID, Tokens: []shard.Token{{Reservation: job.taken.Reservation}}})
 	case slices.Equal(keptOwners(job), job.owners): // the reservation already names the right users
 		return Next{Holders: job.holders}
 	}
@@ -156,7 +154,6 @@ func onWritten(job *Job, known Known, reply *shard.Reply) Next {
 	} else if !Includes(job.wanted, lacking.Reservation) {
 		job.wanted = append(job.wanted, lacking)
 	}
-	job.written = true
 
 	return reserveAll(job)
 }

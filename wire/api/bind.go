@@ -5,59 +5,62 @@ import (
 	"encoding/json/v2"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/alecthomas/participle/v2/lexer"
 )
 
-// BindFilter replaces each ? that stands for a value in a filter with the next argument. For example, name=? with
-// the argument Ada becomes name="Ada". Whatever an argument contains, it stays one value.
+// placeholderInPath matches what BindFilter must tell apart in a path: a quoted key, the ? of a key, and that of a value
+// which follows the comma of a call without a space.
+var placeholderInPath = regexp.MustCompile(quotedPattern + `|[.,]\?`)
+
+// BindFilter replaces each ? that stands for a value or a key in a filter with the next argument. For example,
+// attributes.orgs.?=? with the arguments a.b and admin becomes attributes.orgs."a.b"="admin". Whatever an argument
+// contains, it stays one value or one key.
 func BindFilter(filter string, args []any) (string, error) {
 	tokens, err := filterParser.Lex("", strings.NewReader(filter))
 	if err != nil {
 		return "", err
 	}
 
-	var bound []byte
-	placeholders := 0
-	times := map[int]time.Time{} // the arguments that are times, by their offsets in bound
-	noteTime := json.WithMarshalers(json.MarshalFunc(func(t time.Time) ([]byte, error) {
-		times[len(bound)] = t
-		return t.UTC().MarshalJSON()
-	}))
+	var placeholders []int // their offsets
 	for _, token := range tokens {
-		if token.Value != "?" {
-			bound = append(bound, token.Value...)
-			continue
+		if token.Value == "?" {
+			placeholders = append(placeholders, token.Pos.Offset)
+		} else if strings.HasPrefix(strings.TrimPrefix(token.Value, "-"), AttributePrefix) {
+			for _, at := range placeholderInPath.FindAllStringIndex(token.Value, -1) {
+				if token.Value[at[0]] != '"' {
+					placeholders = append(placeholders, token.Pos.Offset+at[0]+1)
+				}
+			}
 		}
-		placeholders++
-		if placeholders > len(args) {
-			continue // only count the rest, for the error below
-		}
-
-		value, err := json.Marshal(args[placeholders-1], noteTime)
-		kind := jsontext.Value(value).Kind()
-		isScalar := kind != 'n' && kind != '[' && kind != '{'
-		if err != nil || !isScalar {
-			return "", fmt.Errorf("argument %d: expected a text in UTF-8, a finite number, a boolean or a time", placeholders)
-		}
-		bound = append(bound, escapeArgument(string(value))...)
 	}
 
 	switch {
-	case placeholders > 0 && slices.ContainsFunc(tokens, func(t lexer.Token) bool { return t.Value == `"` }):
+	case placeholders != nil && slices.ContainsFunc(tokens, func(t lexer.Token) bool { return t.Value == `"` }):
 		return "", errors.New("expected a closing quote") // an argument would supply it, and its text become syntax
-	case placeholders != len(args):
-		return "", fmt.Errorf("expected %d arguments, one for each ?, found %d", placeholders, len(args))
-	case len(times) == 0:
-		return string(bound), nil
+	case len(placeholders) != len(args):
+		return "", fmt.Errorf("expected %d arguments, one for each ?, found %d", len(placeholders), len(args))
 	}
 
-	branches, _ := parseBranches(string(bound)) // an invalid filter has none, and its query reports the error
+	for i, at := range slices.Backward(placeholders) { // so that the remaining offsets stay valid
+		value, err := json.Marshal(args[i], SortableTimes())
+		kind := jsontext.Value(value).Kind()
+		isScalar := kind != 'n' && kind != '[' && kind != '{'
+		if err != nil || !isScalar {
+			return "", fmt.Errorf("argument %d: expected a text in UTF-8, a finite number, a boolean or a time", i+1)
+		}
 
-	return respellTimes(string(bound), branches, times), nil
+		text := escapeArgument(string(value))
+		if isKey := strings.HasSuffix(filter[:at], "."); isKey && kind != '"' {
+			text = `"` + text + `"`
+		}
+		filter = filter[:at] + text + filter[at+1:]
+	}
+
+	return filter, nil
 }
 
 // escapeArgument adds escapes to a JSON value, which do not change its meaning. An escaped apostrophe cannot close one

@@ -104,13 +104,20 @@ func ParseCondition(last *LastCondition, filter string, lenient bool) ([]search.
 	if err == nil {
 		err = emitTerms(branches, filter)
 	}
+	var terms []search.Term
+	if err == nil {
+		terms = search.Program(clauseOf(branches))
+	}
+	if !search.IsBounded(terms) {
+		err = errUnbounded
+	}
 	if err != nil {
 		return nil, []FieldError{{ConditionParameter, rejectFilter(&ListQuery{}, filter, err).Detail}}
 	}
-	if warning, _ := filterWarning(branches, filter); warning.Detail != "" && !lenient {
+	if warning, position := filterWarning(branches, filter); position > 0 && !lenient {
 		return nil, []FieldError{{ConditionParameter, warning.Detail}}
 	}
-	*last = LastCondition{filter: filter, lenient: lenient, terms: resolveJumps(branches)}
+	*last = LastCondition{filter: filter, lenient: lenient, terms: terms}
 
 	return last.terms, nil
 }

@@ -16,14 +16,14 @@ const (
 	maxFilterConditions = 100
 )
 
-// branch is an operand of a filter, with the operands to test next. A filter is compiled in three steps: parseBranches,
-// emitTerms and resolveJumps.
+// branch is an operand of a filter, with the operands to test next. A filter is compiled by parseBranches, emitTerms,
+// clauseOf and search.Program.
 type branch struct {
 	*operand
 	clause       *disjunction  // the operand with its alternatives
 	holds, fails label         // where to continue if the operand holds, and if it does not
 	depth        int           // the parentheses around it
-	isEnclosed   bool          // its clause has an AND on either side
+	isJoined     bool          // its clause has an AND beside it
 	negated      bool          // an odd number of NOTs apply to it
 	terms        []search.Term // it holds if one of them does; a group has none, and continues with its first operand
 }
@@ -62,6 +62,10 @@ func parseBranches(text string) ([]branch, error) {
 		}
 
 		b := branches[i]
+		if b.isJoined && len(b.clause.Any) > 1 { // AIP-160 and SQL disagree on which binds tighter
+			return nil, expectedAt(b.Pos.Offset, "parentheses wherever OR meets AND or a space between conditions: "+
+				"(a AND b) OR c, or a AND (b OR c)")
+		}
 		if b.Group == nil {
 			conditions += max(1, len(b.Values))
 			if conditions > maxFilterConditions {
@@ -88,7 +92,7 @@ func branchesOf(group *conjunction, whole branch) (branches []branch) {
 			b := whole
 			b.operand = o
 			b.clause = clause
-			b.isEnclosed = i > 0 && i+1 < len(group.All)
+			b.isJoined = len(group.All) > 1
 			if i+1 < len(group.All) { // the next clause must hold too
 				b.holds = label(group.All[i+1].Any[0].Pos.Offset)
 			}
@@ -102,8 +106,8 @@ func branchesOf(group *conjunction, whole branch) (branches []branch) {
 	return branches
 }
 
-// normalize takes apart what the lexer reads as one token. A leading minus moves to Minus, and a call becomes a
-// comparison with the function as its operator.
+// normalize takes apart what the lexer reads as one token. A leading minus moves to Minus, a call becomes a
+// comparison with the function as its operator, and a measure leaves only its field in the subject.
 func normalize(o *operand, text string) {
 	switch {
 	case o.Call != "":
@@ -118,6 +122,14 @@ func normalize(o *operand, text string) {
 		o.Minus = true
 		o.Subject.Text = o.Subject.Text[1:]
 		o.Subject.Pos.Offset++
+	}
+
+	for measure, name := range search.MeasureNames {
+		if o.Subject != nil && strings.HasPrefix(o.Subject.Text, name+"(") {
+			field := strings.TrimSpace(o.Subject.Text[len(name)+1 : len(o.Subject.Text)-1])
+			o.Subject.Pos.Offset += len(name) + strings.Index(o.Subject.Text[len(name):], field)
+			o.Subject.Text, o.measure = field, measure
+		}
 	}
 }
 
@@ -136,6 +148,10 @@ func emitTerms(branches []branch, text string) error {
 		b := &branches[i]
 		switch {
 		case b.Group != nil: // its operands have the terms
+
+		case b.measure != 0 && !slices.Contains(measureSigns[b.measure], b.Op):
+			signs := strings.Join(measureSigns[b.measure], " ")
+			return expectedAt(b.Pos.Offset, "one of "+signs+" after "+search.MeasureNames[b.measure]+"(FIELD)")
 
 		case b.Op == "":
 			if err := unquote(b.Subject); err != nil {
@@ -165,6 +181,9 @@ func emitTerms(branches []branch, text string) error {
 					return err
 				}
 				term, err := parseComparison(field, b.operand, value)
+				if b.measure != 0 {
+					term, err = parseMeasure(field, b.operand, value)
+				}
 				if err != nil {
 					return err
 				}
@@ -180,27 +199,22 @@ func emitTerms(branches []branch, text string) error {
 	return nil
 }
 
-// resolveJumps joins the terms of all branches. A jump is the distance to the term to test next: 0 rejects the user,
-// and a jump past the last term selects it. Jumps only lead forward, so resolveJumps starts at the end.
-func resolveJumps(branches []branch) (terms []search.Term) {
-	remaining := map[label]int{selectUser: 0} // the number of terms from a label on
-	for _, b := range slices.Backward(branches) {
-		for i, t := range slices.Backward(b.terms) {
-			here := len(terms) + 1       // the number of terms from this one on
-			remaining[rejectUser] = here // which makes the distance 0
-			t.Then = uint64(here - remaining[b.holds])
-			t.Else = uint64(here - remaining[b.fails])
-			if i+1 < len(b.terms) { // the branch's next term may hold instead
-				t.Else = 1
-			}
-			terms = append(terms, t)
-		}
-		remaining[label(b.Pos.Offset)] = len(terms)
+// clauseOf returns the tree of a filter's branches, which have their terms.
+func clauseOf(branches []branch) *search.Clause {
+	groups := []*search.Clause{{}} // those that are open, by the depth of their operands
+	for _, b := range branches {
+		c := &search.Clause{Terms: b.terms, Not: isNegated(b.operand)}
+		group := groups[b.depth]
+		group.Operands, group.Any = append(group.Operands, c), len(b.clause.Any) > 1
+		groups = append(groups[:b.depth+1], c)
 	}
-	slices.Reverse(terms)
 
-	return terms
+	return groups[0]
 }
+
+// errUnbounded is the fault of a filter whose terms fail search.IsBounded.
+var errUnbounded = expectedAt(0, fmt.Sprintf("an OR or NOT that ties at most two attributes together, in at most %d "+
+	"conditions, if AND joins different keys of each; give each alternative its own AND", search.MaxPairedTerms))
 
 // emptyFields returns the fields by whose empty value a filter selects users.
 func emptyFields(branches []branch) (fields []string) {

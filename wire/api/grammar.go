@@ -9,9 +9,11 @@ import (
 
 	"github.com/alecthomas/participle/v2"
 	"github.com/alecthomas/participle/v2/lexer"
+
+	"tandem/shard/search"
 )
 
-// The grammar of a filter is that of AIP-160. So OR binds tighter than AND, which may be left out.
+// The grammar of a filter is that of AIP-160, in which AND may be left out.
 type (
 	conjunction struct {
 		All []*disjunction `parser:"@@ ('AND'? @@)*"`
@@ -30,6 +32,8 @@ type (
 		Values  []*word      `parser:"   (@@ | '(' @@ ('OR' @@)* ')'))?"`
 		Call    string       `parser:"| @Call"`    // a function and its field, up to the comma
 		Affix   *word        `parser:"  @@ ')' )"` // the function's second argument
+
+		measure search.Op // of the Subject, if it was written size(FIELD) or type(FIELD); normalize sets it
 	}
 	word struct {
 		Pos  lexer.Position
@@ -42,6 +46,7 @@ type (
 const (
 	quotedPattern = `"(?:\\.|[^"\\])*"`
 	timePattern   = `\d{4}-\d\d-\d\d[Tt]\d\d:[\w:.+-]*`
+	fieldPattern  = `\w+(?:\.` + keyPattern + `)*`
 )
 
 var (
@@ -49,8 +54,9 @@ var (
 		{Name: "Space", Pattern: `[\s\p{Z}]+`},
 		{Name: "Parenthesis", Pattern: `-?\(|\)`},
 		{Name: "Operator", Pattern: anyOf(signs)},
-		{Name: "Call", Pattern: `-?` + anyOf(functions) + `\s*\(\s*\w+(?:\.` + keyPattern + `)*\s*,`},
-		{Name: "Word", Pattern: timePattern + `|'[^'\\]*'|(?:` + quotedPattern + `|[^\s\p{Z}()<>=!:"])+`},
+		{Name: "Call", Pattern: `-?` + anyOf(functions) + `\s*\(\s*` + fieldPattern + `\s*,`},
+		{Name: "Word", Pattern: `-?` + anyOf(measures) + `\(\s*` + fieldPattern + `\s*\)|` +
+			timePattern + `|'[^'\\]*'|(?:` + quotedPattern + `|[^\s\p{Z}()<>=!:"])+`},
 		{Name: "Other", Pattern: `.`},
 	})
 
@@ -60,6 +66,7 @@ var (
 
 	endsInConnective = regexp.MustCompile(`(^|\(|\b(AND|OR|NOT))$`)
 	endsInCall       = regexp.MustCompile(`([a-z]\(|(_with|` + anyOf(functions) + `)\s*\([^()]*)$`) // or a misspelt one
+	endsInMeasure    = regexp.MustCompile(`[A-Za-z] ?\([^()<>=:]*\)$`)                              // a misspelt one
 	endsInList       = regexp.MustCompile(`[=:]\s*\([^()]+$`)
 )
 
@@ -103,7 +110,7 @@ func explainSyntax(text string, err error) error {
 		return expectedAt(offset, "a value")
 	case strings.HasPrefix(rest, ":") && strings.ContainsAny(before, "<>=:"):
 		return expectedAt(offset, "double quotes around a value with a colon")
-	case endsInCall.MatchString(before):
+	case endsInCall.MatchString(before), endsInMeasure.MatchString(before) && strings.IndexAny(rest, "<>=!") == 0:
 		return expectedAt(offset, expectedFunction)
 	case endsInConnective.MatchString(before):
 		return expectedAt(offset, "a condition or a value")

@@ -117,7 +117,7 @@ func checkComparison(field string, o *operand, w *word, filter string) error {
 	isQuoted := w.literal != w.Text
 
 	switch {
-	case isCall:
+	case isCall, !isQuoted && strings.HasSuffix(w.Text, ")"):
 		return expectedAt(at, "a value, not a function; write a time as 2026-01-31T09:30:00Z")
 	case len(o.Values) > 1 && op != search.Equal && op != search.Has:
 		return expectedAt(at, "one value; only = and : take several")
@@ -126,7 +126,7 @@ func checkComparison(field string, o *operand, w *word, filter string) error {
 	case op == search.Has && !isAttributePath(field):
 		return expectedAt(at,
 			`* after the colon of this field; write FIELD="text" to compare it, or only a word to search for it`)
-	case isQuoted: // the remaining cases are about the syntax of other languages, which quotes rule out
+	case isQuoted, o.measure != 0: // the remaining cases are about the syntax of other languages, which quotes rule out
 		return nil
 	case w.Text == "null":
 		return expectedAt(at, "a value; FIELD:* finds the users with one, and NOT FIELD:* those without")
@@ -183,6 +183,27 @@ func parseComparison(field string, o *operand, w *word) (search.Term, error) {
 	default:
 		quoted, _ := jsontext.AppendQuote(nil, w.literal) // the filter is valid UTF-8
 		t.Value = string(quoted)
+	}
+
+	return t, nil
+}
+
+// parseMeasure returns the term that compares the size or the type of a field with one of an operand's values.
+func parseMeasure(field string, o *operand, w *word) (search.Term, error) {
+	t := search.Term{Field: field, Op: operators[o.Op] | o.measure, Value: `"` + w.literal + `"`}
+	hasSize := o.measure == search.SizeOf && slices.Contains([]string{"id", "name", "email"}, field)
+	size, err := strconv.ParseUint(w.Text, 10, 63)
+
+	switch {
+	case !isAttributePath(field) && !hasSize:
+		return t, expectedAt(o.Subject.Pos.Offset, "an attribute; of the other fields, only id, name and email have a "+
+			"size, and none needs a test of its type")
+	case o.measure == search.SizeOf && err != nil:
+		return t, expectedAt(w.Pos.Offset, "a size, which is a whole number without quotes")
+	case o.measure == search.SizeOf:
+		t.Value = strconv.FormatUint(size, 10)
+	case !slices.Contains(search.Types, w.literal):
+		return t, expectedAt(w.Pos.Offset, `one of the types "`+strings.Join(search.Types, `", "`)+`"`)
 	}
 
 	return t, nil

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,10 +13,14 @@ import (
 var (
 	operators, signs, functions = spellOperators()
 
+	measures     = slices.Sorted(maps.Values(search.MeasureNames))
+	measureSigns = map[search.Op][]string{search.SizeOf: {"=", "!=", "<", "<=", ">", ">="}, search.TypeOf: {"=", "!="}}
+
 	signList         = strings.Join(signs, " ")
 	anyCall          = strings.Join(functions, arguments+" or ") + arguments
-	expectedFunction = anyCall + "; there are no other functions"
-	noWildcards      = "there are no wildcards, but " + strings.Join(functions, arguments+" and ") + arguments
+	expectedFunction = anyCall + ", or a comparison of " + strings.Join(measures, "(FIELD) or ") +
+		"(FIELD); there are no other functions"
+	noWildcards = "there are no wildcards, but " + strings.Join(functions, arguments+" and ") + arguments
 )
 
 // arguments follows the name of a function in messages.

@@ -25,8 +25,8 @@ func parseOrder(q *ListQuery) []FieldError {
 		return []FieldError{{"order_by", "expected one field, and then asc, desc or nothing: " + expectedField}}
 	}
 
-	if q.Warning.Detail == "" {
-		q.Warning = FieldError{"order_by", doubtOrder(text)}
+	if doubt := doubtOrder(text); doubt != "" && (q.Warning.Detail == "" || q.isAdvice) {
+		q.Warning, q.isAdvice = FieldError{"order_by", doubt}, false
 	}
 
 	return nil

@@ -30,8 +30,9 @@ type ListQuery struct {
 
 	ForbidsScan bool // scan=false: it fails if it must scan for lack of an index
 
-	Warning FieldError // for WarningHeader; there is none if Detail is empty
-	strict  bool       // a warning is an error
+	Warning  FieldError // for WarningHeader; there is none if Detail is empty
+	strict   bool       // a warning is an error,
+	isAdvice bool       // unless it is only advice
 
 	parameters url.Values // as given, for the links
 	loose      []string   // the names of those in which a plus may be a space
@@ -60,11 +61,11 @@ func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []Fiel
 
 	// The conditions that have a parameter of their own.
 	q.Filter, bad = ParseFilter(values)
-	laterTerms, badSearch := parseSearch(&q, names)
+	later, badSearch := parseSearch(&q, names)
 	bad = append(bad, badSearch...)
 
 	exact := slices.DeleteFunc(names, func(name string) bool { return slices.Contains(loose, name) })
-	q.Search.Terms = append(search.Compile(q.Filter, &q.Simple, exact), laterTerms...)
+	all := append(search.Conditions(q.Filter, &q.Simple, exact), later...)
 
 	// The filter.
 	if text := values.Get("filter"); strings.TrimSpace(text) != "" {
@@ -75,13 +76,20 @@ func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []Fiel
 		if err != nil {
 			bad = append(bad, rejectFilter(&q, text, err))
 		} else {
-			q.Search.Terms = append(q.Search.Terms, resolveJumps(branches)...)
+			all = append(all, clauseOf(branches))
 			q.Empty = append(q.Empty, emptyFields(branches)...)
 			q.Warning, q.Position = filterWarning(branches, text)
+			q.isAdvice = q.Position == 0
 			if !q.strict {
 				q.Position = 0 // a mere warning leaves the filter valid
 			}
 		}
+	}
+	if all != nil {
+		q.Search.Terms = search.Program(&search.Clause{Operands: all})
+	}
+	if !search.IsBounded(q.Search.Terms) {
+		bad = append(bad, rejectFilter(&q, "", errUnbounded))
 	}
 
 	// Each of these needs the ones before it: an order may set the warning, and gives a cursor its meaning.

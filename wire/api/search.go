@@ -46,10 +46,10 @@ func ParseFilter(values url.Values) (f shard.Filter, bad []FieldError) {
 	return f, bad
 }
 
-// parseSearch parses the named search parameters, other than an Expression, into q.Simple. It returns terms for the
+// parseSearch parses the named search parameters, other than an Expression, into q.Simple. It returns the
 // conditions that have no place there, and an entry for each invalid parameter. No entry quotes a value, which may be
 // personal data.
-func parseSearch(q *ListQuery, names []string) (laterTerms []search.Term, bad []FieldError) {
+func parseSearch(q *ListQuery, names []string) (later []*search.Clause, bad []FieldError) {
 	for _, name := range names {
 		text := q.parameters.Get(name)
 		invalid := FieldError{Field: name}
@@ -67,7 +67,7 @@ func parseSearch(q *ListQuery, names []string) (laterTerms []search.Term, bad []
 			if !ok {
 				invalid.Detail = "expected " + expectedTime
 			} else if !search.SetBound(&q.Simple, p.Field, p.Op, ms) {
-				laterTerms = append(laterTerms, search.Bound(p.Field, p.Op, ms))
+				later = append(later, search.Bound(p.Field, p.Op, ms))
 			}
 
 		case AttributeValue:
@@ -94,7 +94,7 @@ func parseSearch(q *ListQuery, names []string) (laterTerms []search.Term, bad []
 		}
 	}
 
-	return laterTerms, bad
+	return later, bad
 }
 
 const onlyEquality = "this parameter tests only equality; write other conditions, and keys that look like one, in " +

@@ -1,17 +1,20 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"tandem/shard/search"
 )
 
-// WarningHeader says how a query with strict=false was read, if that is probably not what its author meant. Without
-// that parameter, such a query is refused. A warning depends on no user, and never quotes the query, so proxies may log
-// it.
+// WarningHeader says how a query was read, if that is probably not what its author meant. Such a query needs
+// strict=false, unless the warning is only advice. A warning depends on no user, and never quotes the query, so proxies
+// may log it.
 const WarningHeader = "Tandem-Warning"
 
 // The patterns apply to a value as it is written. So an escape silences a warning, which BindFilter relies on.
@@ -19,9 +22,10 @@ var (
 	onlyDate  = regexp.MustCompile(`^["']?\d{4}-\d\d-\d\d["']?$`)
 	otherTime = regexp.MustCompile(`(?i)^["']?((now|today|yesterday)\b|\$|\d\d?[/.]\d\d?[/.]\d{4}|` +
 		`-?\d+ ?([dhwy]|days?|hours?|weeks?|months?|years?)\b)`)
-	wildcard   = regexp.MustCompile(`\*|^["']?%|%["']?$`)
-	usualSign  = regexp.MustCompile(`^["']?([\d.]+ ?%|[\w:]+:\*)["']?$`) // a percentage, or a permission
-	dateOrTime = regexp.MustCompile(`^\d{4}-\d\d(-\d\d(T.*)?)?$`)
+	wildcard  = regexp.MustCompile(`\*|^["']?%|%["']?$`)
+	usualSign = regexp.MustCompile(`^["']?([\d.]+ ?%|[\w:]+:\*)["']?$`) // a percentage, or a permission
+	month     = regexp.MustCompile(`^\d{4}-\d\d$`)
+	likeTime  = regexp.MustCompile(`^["']?\d{4}([-/.]\d\d?[-/.]\d\d?([Tt ,+_].*)?|\d{4}T\d.*)["']?$`)
 
 	arrayPosition   = regexp.MustCompile(`^attributes(\.` + keyPattern + `)+\.\d+(\.|$)`)
 	joinedDirection = regexp.MustCompile(`(?i)[:+=|;](asc|desc|-?1)$`)
@@ -30,8 +34,11 @@ var (
 	foreignOperators = []string{"in", "is", "like", "between", "contains"}
 )
 
-// filterWarning returns the warning about the first doubtful part of a valid filter, if any, and its position.
+// filterWarning returns the warning about the first doubtful part of a valid filter, if any, and its position. Without
+// such a part it may return advice, which has no position.
 func filterWarning(branches []branch, text string) (warning FieldError, position int) {
+	const format = "at character %d: %s"
+
 	for i, b := range branches {
 		var doubt string
 		at := b.Subject // the word that the doubt is about
@@ -43,25 +50,54 @@ func filterWarning(branches []branch, text string) (warning FieldError, position
 		case i > 0 && excludesEither(branches[i-1], b):
 			doubt = "every value differs from one of these two, so OR selects all; write AND, or NOT (a AND b) for an " +
 				"array that lacks one of two elements"
-		case i > 0 && joinsConjunctions(branches[i-1], b):
-			doubt = "OR binds tighter than AND; write (a AND b) OR (c AND d), or a AND (b OR c) AND d"
 		case strings.Count(b.Subject.Text, ".") > 1 && arrayPosition.MatchString(b.Subject.Text):
 			doubt = `a number in a path is read as a key, not as a position in an array; write FIELD:"text" to test for ` +
 				"a member, or quote the key"
 		}
 		for _, value := range b.Values {
-			if doubt == "" {
-				doubt, at = doubtValue(b, value), value
+			if doubt != "" || b.measure != 0 {
+				break
 			}
+
+			// Quoted text is a value, whatever a visitor has typed. If it was meant otherwise, it selects too few users.
+			// But under a negation those are too many, so the doubt stands.
+			isNegative := b.negated != (b.Op == "!=")
+			advice := doubtText(b, value)
+			if isAdvice := value.literal != value.Text && !isNegative; !isAdvice {
+				doubt = advice
+			} else if advice != "" && warning.Detail == "" {
+				warning = FieldError{"filter", fmt.Sprintf(format, characterAt(text, value), advice)}
+			}
+			doubt, at = cmp.Or(doubt, doubtValue(b, value)), value
 		}
 
 		if doubt != "" {
-			position = utf8.RuneCountInString(text[:at.Pos.Offset]) + 1
-			return FieldError{"filter", fmt.Sprintf("at character %d: %s", position, doubt)}, position
+			return FieldError{"filter", fmt.Sprintf(format, characterAt(text, at), doubt)}, characterAt(text, at)
 		}
 	}
 
-	return FieldError{}, 0
+	return warning, 0
+}
+
+// characterAt returns the position of a word in a filter, from 1.
+func characterAt(text string, w *word) int { return utf8.RuneCountInString(text[:w.Pos.Offset]) + 1 }
+
+// doubtText explains that a value of a comparison is an ordinary text, if it looks like a pattern or a relative time.
+func doubtText(b branch, w *word) string {
+	isAttribute := strings.HasPrefix(b.Subject.Text, AttributePrefix)
+	hasWildcard := w.Text != "*" && strings.ContainsAny(w.Text, "*%") && wildcard.MatchString(w.Text)
+
+	// A search box may send anything to a call, and attributes often have percentages and permissions.
+	isUsual := b.Call != "" || (isAttribute && (b.Op == "=" || b.Op == ":") && usualSign.MatchString(w.Text))
+
+	switch {
+	case hasWildcard && (b.negated || !isUsual):
+		return "* and % are read as ordinary characters; write " + anyCall + `, or \u002a and \u0025 for these characters`
+	case isAttribute && strings.ContainsAny(b.Op, "<>") && otherTime.MatchString(w.Text):
+		return `the value is read as a text, which no time is before or after; write a time such as "2026-01-31T09:30:00Z"`
+	}
+
+	return ""
 }
 
 // doubtValue explains how a value of a comparison is read, if it looks like something else.
@@ -70,28 +106,24 @@ func doubtValue(b branch, w *word) string {
 	isTime := b.Subject.Text == "created" || b.Subject.Text == "updated"
 	ranksAttribute := isAttribute && strings.ContainsAny(b.Op, "<>")
 	isQuoted := w.literal != w.Text
-	hasWildcard := w.Text != "*" && strings.ContainsAny(w.Text, "*%") && wildcard.MatchString(w.Text)
-	requiresAttribute := isAttribute && !b.negated && (b.Op == "=" || b.Op == ":") // a slip would select too few
-
-	// So would one in a call, whose text may be whatever someone has typed into a search box.
-	isSearch := b.Call != "" && !b.negated
+	isField := slices.Contains(search.Fields, strings.ToLower(w.Text)) || strings.HasPrefix(w.Text+".", AttributePrefix)
 
 	switch {
 	case isTime && slices.Contains([]string{"=", "!=", "<="}, b.Op) && onlyDate.MatchString(w.Text):
 		return "a date is read as its first instant in UTC, not as the whole day; for a day, write a range such as " +
 			"created>=2026-01-31 AND created<2026-02-01"
-	case hasWildcard && !isSearch && !(requiresAttribute && usualSign.MatchString(w.Text)):
-		return "* and % are read as ordinary characters; write " + anyCall + `, or \u002a and \u0025 for these characters`
-	case ranksAttribute && otherTime.MatchString(w.Text):
-		return `the value is read as a text, not as a time; write the time as it is stored, such as "2026-01-31T09:30:00Z"`
+	case ranksAttribute && search.IsTime(w.literal):
+		return ""
+	case ranksAttribute && likeTime.MatchString(w.Text):
+		return "the value is read as a text, because it is no valid time; write " + expectedTime + ", and a + in a URL as %2B"
 	case isQuoted, isAttribute && (w.Text == "true" || w.Text == "false"):
 		return ""
 	case slices.Contains(foreignConstants, strings.ToLower(w.Text)):
 		return "the value is read as a text; write true or false in lower case, NOT FIELD:* for a missing value, or " +
 			"quote the text"
-	case strings.HasPrefix(w.Text, AttributePrefix), w.Text[0] == '$':
+	case isField, w.Text[0] == '$':
 		return "the value is read as a text, not as a field or a variable; write the value itself, in double quotes"
-	case ranksAttribute && !numeral.MatchString(w.Text) && !dateOrTime.MatchString(w.Text):
+	case ranksAttribute && !numeral.MatchString(w.Text) && !month.MatchString(w.Text):
 		return "the value is read as a text, and compared letter by letter; write a number, a time such as " +
 			"2026-01-31T09:30:00Z, or quote the text"
 	}
@@ -104,13 +136,7 @@ func excludesEither(a, b branch) bool {
 	areAlternatives := a.clause == b.clause && a.negated == isNegated(a.operand) // a NOT around both makes the OR an AND
 	bothExclude := excludes(a) && excludes(b)
 
-	return areAlternatives && bothExclude && a.Subject.Text == b.Subject.Text
-}
-
-// joinsConjunctions reports whether two branches are like b and c in a AND b OR c AND d, which SQL reads otherwise.
-// Alternatives for one field are most likely meant as they are read.
-func joinsConjunctions(b, c branch) bool {
-	return b.clause == c.clause && c.isEnclosed && b.Subject.Text != c.Subject.Text
+	return areAlternatives && bothExclude && a.Subject.Text == b.Subject.Text && a.measure == b.measure
 }
 
 // excludes reports whether a branch selects the users who differ from its values.
@@ -170,6 +196,7 @@ func doubtOrder(text string) string {
 
 // WarnOfPlus sets the warning about a + inside a unique value. If the query is strict, it returns that as an error.
 func WarnOfPlus(q *ListQuery) []FieldError {
+	q.isAdvice = false
 	q.Warning = FieldError{"attributes", "a + in a unique value is read as a plus; write a space as %20 and a plus as " +
 		"%2B, or use the parameter filter"}
 
@@ -178,7 +205,7 @@ func WarnOfPlus(q *ListQuery) []FieldError {
 
 // strictErrors returns the warning of a strict query as an error.
 func strictErrors(q *ListQuery) []FieldError {
-	if !q.strict || q.Warning.Detail == "" {
+	if !q.strict || q.isAdvice || q.Warning.Detail == "" {
 		return nil
 	}
 
