@@ -35,7 +35,11 @@ func TestApply(t *testing.T) {
 		{`{"a":10.50}`, `increment a -1`, `{"a":9.50}`},
 		{`{"a":9007199254740993}`, `increment a 9007199254740993`, `{"a":18014398509481986}`},
 		{`{"a":1e3}`, `increment a -1E+3`, `{"a":0}`},
-		{`{"a":-0}`, `increment a -0.0`, `{"a":0.0}`},
+		{`{"a":-0}`, `increment a -0.0`, `{"a":0}`},
+		{`{"a":10}`, `increment a 5.0`, `{"a":15}`},
+		{`{}`, `increment a 1.0E7`, `{"a":10000000}`},
+		{`{"a":10}`, `increment a 0.50`, `{"a":10.50}`},
+		{`{"a":10.0}`, `increment a 5`, `{"a":15.0}`},
 		{`{"a":25e-3}`, `increment a 1e2`, `{"a":100.025}`},
 		{`{"a":` + nines + `}`, `increment a -1`, `{"a":` + nines[1:] + `8}`},
 		{`{"x":{"a":1},"y":"\"a\":2","a":3,"z":4}`, `increment a 1`, `{"x":{"a":1},"y":"\"a\":2","a":4,"z":4}`},
@@ -160,5 +164,24 @@ func TestDigestIgnoresOnlyTheOrder(t *testing.T) {
 			t.Errorf("%s: the digest %x is not its own, or depends on the order", list, digest)
 		}
 		seen[digest] = true
+	}
+}
+
+func TestAPatchTurnsNoNumberOrArrayIntoAnObject(t *testing.T) {
+	const stored = `{"n":1,"list":[],"text":"x","none":null,"inner":{"n":2,"deeper":{"list":[1]}}}`
+	for patch, want := range map[string]string{
+		`{"n":{"$inc":1}}`:                        "attributes.n",
+		`{"text":1,"list":{}}`:                    "attributes.list",
+		`{"inner":{"deeper":{"list":{"0":"a"}}}}`: "attributes.inner.deeper.list",
+		`{"n":null,"list":3,"text":{"a":1},"none":{"a":1},"new":{"n":{}},"inner":{"list":{}},"deeper":{"list":{}}}`: "",
+		`null`: "",
+	} {
+		got := ""
+		if fault := CheckPatch(stored, patch); fault != nil {
+			got = fault.Place
+		}
+		if got != want {
+			t.Errorf("%s: got a fault at %q, want %q", patch, got, want)
+		}
 	}
 }

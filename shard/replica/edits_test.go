@@ -147,3 +147,37 @@ func TestABusyLargeUserIsPacedRatherThanStopped(t *testing.T) {
 		t.Errorf("writes were refused for %v, and the window had %d MiB of text", longest, mostText>>20)
 	}
 }
+
+// Rule R128.
+func TestARejectedWriteStaysRejected(t *testing.T) {
+	few := shard.Record{ID: "a", Epoch: 1, LSN: 1, Attributes: `{"credits":3}`}
+	topUp := asked(2, shard.Change{Op: shard.Update, Edits: []shard.Edit{{Op: shard.Increment, Path: `"credits"`, Value: "10"}}}, few)
+	create := asked(3, shard.Change{Op: shard.Create}, few)
+	remove := asked(4, shard.Change{Op: shard.Delete}, few)
+	update := asked(5, shard.Change{Op: shard.Update}, few)
+
+	steps := []struct {
+		event Event
+		want  shard.Result
+	}{
+		{spend(1, 5, few), shard.Mismatch}, {topUp, shard.Updated}, {spend(1, 5, few), shard.Mismatch},
+		{spend(1, 1, few), shard.Updated}, // a corrected write may keep its key
+		{create, shard.Exists}, {remove, shard.Deleted}, {create, shard.Exists},
+		{update, shard.Missing}, {asked(6, shard.Change{Op: shard.Create}, few), shard.Created}, {update, shard.Missing},
+	}
+	var events []Event
+	for _, s := range steps {
+		events = append(events, s.event)
+	}
+	r, replies := commit(events...)
+	for i, s := range steps {
+		if replies[i].Result != s.want {
+			t.Errorf("write %d: got %+v, want the result %d", i, replies[i], s.want)
+		}
+	}
+
+	last := r.Leading.Rejections.all[len(r.Leading.Rejections.all)-1].until
+	if forgetRejections(&r.Leading.Rejections, last+1); r.Leading.Rejections.bytes != 0 || r.Leading.Rejections.byRequest != nil {
+		t.Errorf("after their time, got %+v, want no rejections", r.Leading.Rejections)
+	}
+}

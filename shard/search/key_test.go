@@ -85,7 +85,7 @@ func TestPathsAgreeWithADecoder(t *testing.T) {
 			want = append(want, string(encoded))
 		}
 
-		got, _ := AppendValues(nil, FromKey(string(attributes), path[0]), path[1:], members)
+		got, _ := AppendValues(nil, FromKey(string(attributes), path[0]), path[1:], map[bool]Reach{true: AllArrays}[members])
 		if !slices.Equal(got, want) {
 			t.Fatalf("%s in %s, members %v: got %s, want %s", path, attributes, members, got, want)
 		}
@@ -94,7 +94,7 @@ func TestPathsAgreeWithADecoder(t *testing.T) {
 
 func TestMalformedTermsAreInvalid(t *testing.T) {
 	for _, term := range []Term{{Op: Equal, Value: "1"}, {Field: "id", Value: "1"}, {Field: "id", Op: Less}, {Op: Contains},
-		{Field: "id", Op: 99, Value: "1"}, {Field: "id", Op: Present, Else: 2}, {Field: `"`, Op: Present},
+		{Field: "id", Op: 99, Value: "1"}, {Field: `"a"`, Op: Element, Value: "1", Then: 1}, {Field: "id", Op: Present, Else: 2}, {Field: `"`, Op: Present},
 		{Field: `"a\"`, Op: Present}, {Field: `"a"` + PathSeparator, Op: Present}} {
 		if IsValid(&Query{Terms: []Term{term}}) {
 			t.Errorf("%+v is valid", term)

@@ -14,7 +14,7 @@ func TestOperatorsAreComplete(t *testing.T) {
 			t.Errorf("%q has the number %d, which is taken or has the bit Caseless", o.Name, o.Op)
 		case o.Family == 0:
 			t.Errorf("operator %d %q lacks Family", o.Op, o.Name)
-		case o.test == nil && o.Op != Contains:
+		case o.test == nil && o.Op != Contains && o.Op != Element:
 			t.Errorf("operator %d %q lacks test", o.Op, o.Name)
 		case o.Family == Function && (o.Name == "" || !o.folds):
 			t.Errorf("function %d %q lacks Name or folds", o.Op, o.Name)

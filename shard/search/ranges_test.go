@@ -32,7 +32,7 @@ func everyTerm() (terms []Term) {
 	for _, value := range scalars {
 		for _, o := range Operators {
 			needsText := o.Family == Function || o.Op == HasText || o.Op == HasLooseText
-			if o.Family != Words && (value[0] == '"' || !needsText) {
+			if o.Family != Words && o.Family != Choice && (value[0] == '"' || !needsText) {
 				terms = append(terms, Term{Field: org, Op: o.Op, Value: value})
 			}
 		}

@@ -7,7 +7,7 @@ import (
 )
 
 func matcherOf(q SimpleQuery, f shard.Filter) *Matcher {
-	return NewMatcher(&Query{Terms: Compile(f, &q, nil)})
+	return NewMatcher(&Query{Terms: Program(&Clause{Operands: Conditions(f, &q, nil)})})
 }
 
 func TestTextIgnoresCaseAndAccents(t *testing.T) {

@@ -12,9 +12,12 @@ import (
 	"github.com/alecthomas/participle/v2/lexer"
 )
 
-// placeholderInPath matches what BindFilter must tell apart in a path: a quoted key, the ? of a key, and that of a value
-// which follows the comma of a call without a space.
-var placeholderInPath = regexp.MustCompile(quotedPattern + `|[.,]\?`)
+// placeholderInWord matches what BindFilter must tell apart in a word with a path: a quoted key, the ? of a key, and that
+// of a value which follows the comma of a call without a space.
+var placeholderInWord = regexp.MustCompile(quotedPattern + `|[.,]\?`)
+
+// startsWithPath matches the tokens that have a path: by itself, in a call or in a measure.
+var startsWithPath = regexp.MustCompile(`^-?(\w+\s*\(\s*)?attributes\.`)
 
 // BindFilter replaces each ? that stands for a value or a key in a filter with the next argument. For example,
 // attributes.orgs.?=? with the arguments a.b and admin becomes attributes.orgs."a.b"="admin". Whatever an argument
@@ -29,8 +32,8 @@ func BindFilter(filter string, args []any) (string, error) {
 	for _, token := range tokens {
 		if token.Value == "?" {
 			placeholders = append(placeholders, token.Pos.Offset)
-		} else if strings.HasPrefix(strings.TrimPrefix(token.Value, "-"), AttributePrefix) {
-			for _, at := range placeholderInPath.FindAllStringIndex(token.Value, -1) {
+		} else if startsWithPath.MatchString(token.Value) {
+			for _, at := range placeholderInWord.FindAllStringIndex(token.Value, -1) {
 				if token.Value[at[0]] != '"' {
 					placeholders = append(placeholders, token.Pos.Offset+at[0]+1)
 				}

@@ -14,7 +14,8 @@ import (
 
 var zoe = shard.Record{ID: "007", Name: "Zoë O'Roth-Müller", Email: "Zoe+x@Example.org", Group: math.MinInt64, Created: 86400_000,
 	Attributes: `{"address":{"plan":"free","city":"Oslo"},"plan":"pro","big":9007199254740993,"zip":"12","paid":false,` +
-		`"left":null,"blank":"","none":[],"roles":["a",7,["b"]],"ids":[{"by":"x"},{"by":"y"}],"a.b c":1.50}`}
+		`"left":null,"blank":"","none":[],"roles":["a",7,["b"]],"ids":[{"by":"x"},{"by":"y"}],"a.b c":1.50,` +
+		`"pairs":[{"by":"x","id":1},{"by":"y","id":2}],"day":"2027-02-01 05:30:00+01"}`}
 
 var filterMeanings = map[bool][]string{
 	true: {``, `id=007`, `email = zoe+X@example.ORG`, `group=-9223372036854775808`, `name>Z name<a`, `created=1970-01-02`,
@@ -27,11 +28,19 @@ var filterMeanings = map[bool][]string{
 		`NOT ends_with(attributes."a.b c", "5") ends_with(attributes.address.city, 'Oslo')`,
 		`attributes.roles=a`, `attributes.roles=(x OR 7)`, `attributes.ids.by=y`, `attributes.roles!=b`, `attributes.none!=1`,
 		`attributes.ids.by!=z`, `attributes.none.by!=z`, `starts_with(attributes.roles, "a")`, `ends_with(attributes.ids.by, x)`,
-		`attributes.roles>6 attributes.roles<b`},
+		`attributes.roles>6 attributes.roles<b`, `size(attributes.roles)=3`, `size(attributes.address)=2`, `size(name)=17`,
+		`-size( attributes.none )>0`, `type(attributes.left)="null"`, `type(attributes.big)=integer type(attributes.big)=number`,
+		`type(attributes.ids.by)=(string OR array)`, `attributes.pairs.by=x attributes.pairs.id=1`,
+		`attributes.pairs.by=x attributes.pairs.by=y`, `attributes.pairs.by=y AND NOT attributes.pairs.id=1`,
+		`(attributes.pairs.by=x attributes.pairs.id=1) (attributes.pairs.by=y attributes.pairs.id=2)`,
+		`attributes.day=2027-01-31T23:30:00-05:00`, `attributes.day>"2027-02"`, `attributes.day<"2027-02-01 04:31"`},
 	false: {`id=7`, `name="Zoë*"`, `created>=1970-01-02T00:00:00.0001Z`, `updated<2030-01-01`, `"müller zoë"`, `zoe "AND" x`,
 		`attributes.plan=free`, `attributes.city:*`, `attributes.big=9007199254740992`, `attributes.zip=12`, `attributes.zip>1`,
 		`attributes.left!=1`, `attributes.nothing!=1`, `attributes.left:* OR attributes.blank:* OR attributes.none:*`,
-		`attributes.roles!=a`, `attributes.roles:b`, `attributes.ids.by!=y`, `id=1 AND id=2 OR zoe`,
+		`attributes.roles!=a`, `attributes.roles:b`, `attributes.ids.by!=y`, `id=1 AND (id=2 OR zoe)`,
+		`size(attributes.nothing)=0`, `size(attributes.big)>=0`, `type(attributes.roles)=string`, `type(attributes."a.b c")=integer`,
+		`attributes.pairs.by=x attributes.pairs.id=2`, `attributes.pairs.by=x AND NOT attributes.pairs.id=1`, `attributes.day<"now"`,
+		`attributes.pairs.by!=x attributes.pairs.id!=1`, `attributes.zip<2027-01-01`, `attributes.day>2027-01-31T23:30:01-05:00`,
 		`starts_with(name, "zoë")`, `ends_with(name, "Zoë")`, `starts_with(attributes.roles, "b")`, `ends_with(id, "\u0003007")`,
 		`attributes.roles=b`, `attributes.roles>7`, `attributes.none=1`, `attributes.address=city`, `attributes.address.zip!=1`},
 }
@@ -43,7 +52,10 @@ var invalidFilters = []string{`^plan=pro`, `name=^`, `name=^=x`, `name<^>x`, `Zo
 	`attributes.a=^x,y`, `id!=(^a OR b)`, `id=(a ^b)`, `^attributes.a[0]=1`, `^attributes:a`, `^attributes..a=1`, `name=^“x”`,
 	`name=^"\q"`, `name=^?`, `a ^""`, "^\u0301", "a^\xff", strings.Repeat("a", 2048) + "^a", strings.Repeat("a ", 100) + "^a",
 	strings.Repeat("(", 16) + "^(a" + strings.Repeat(")", 17), `attributes.a<^timestamp("2025")`, `ends_with(^mail, "x")`,
-	`starts_with(group, ^1)`, `ends_with(email, ^"")`, `^ends_with(email)`, `ends_with(email, "a" ^"b")`}
+	`starts_with(group, ^1)`, `ends_with(email, ^"")`, `^ends_with(email)`, `ends_with(email, "a" ^"b")`,
+	`a AND ^b OR c`, `^a OR b c`, `x OR (a AND ^b OR c)`, `^size(name)`, `^type(attributes.a)>x`, `size(^group)=1`, `type(^name)=string`,
+	`size(name)=^"1"`, `size(name)>^-1`, `type(attributes.a)=^int`, `name=^size(email)`, `len(attributes.a)^>0`,
+	`^(attributes.a.p=1 OR attributes.b.p=1 OR attributes.c.p=1) (attributes.a.q=1 OR attributes.b.q=1 OR attributes.c.q=1)`}
 
 func selects(filter string, user shard.Record) (bool, []FieldError) {
 	q, bad := ParseListQuery(url.Values{"filter": {filter}, "strict": {"false"}})
@@ -140,4 +152,35 @@ func FuzzFilter(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestSimpleParametersHoldForOneElement(t *testing.T) {
+	for query, want := range map[string]bool{"attributes.pairs.by=x&attributes.pairs.id=1": true,
+		"attributes.pairs.by=x&attributes.pairs.id=2": false, "attributes.pairs.by=x&filter=attributes.pairs.id=2": false} {
+		values, _ := url.ParseQuery(query)
+		if q, bad := ParseListQuery(values); bad != nil || search.Matches(search.NewMatcher(&q.Search), &zoe) != want {
+			t.Errorf("%s: got %v, want %t", query, bad, want)
+		}
+	}
+}
+
+func TestAFailureNamesItsCondition(t *testing.T) {
+	for filter, want := range map[string]string{
+		`name:* AND attributes.big<5 AND id=1`:                   `attributes.big<… does not hold`,
+		`attributes.zip=12`:                                      `attributes.zip=… does not hold, because it compares a number with a text`,
+		`attributes.day<"now"`:                                   `attributes.day<… does not hold, because it compares a text with a time`,
+		`attributes.nothing>1`:                                   `attributes.nothing>… does not hold, because the user has no such attribute`,
+		`(id=1 OR id=007) AND (group=1 OR NOT attributes.plan:*)`:   `group=… does not hold; NOT attributes.plan:* does not hold`,
+		`attributes.roles:"secret"`:                              `attributes.roles:… does not hold`,
+		`NOT attributes.address:city`:                            `NOT attributes.address:… does not hold`,
+		`size(attributes."a.b c")>1`:                             `size(attributes."a.b c")>… does not hold`,
+		`attributes.pairs.by=x attributes.pairs.id=2`:            `no element of attributes.pairs satisfies all its conditions`,
+		`attributes.address.city=Oslo attributes.address.plan=x`: `attributes.address.plan=… does not hold`,
+	} {
+		terms, bad := ParseCondition(&LastCondition{}, filter, false)
+		m := search.NewMatcher(&search.Query{Terms: terms})
+		if bad != nil || search.Matches(m, &zoe) || search.Explain(m) != want {
+			t.Errorf("%s: got %v and %q, want %q", filter, bad, search.Explain(m), want)
+		}
+	}
 }

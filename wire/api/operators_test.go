@@ -2,6 +2,7 @@ package api
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -20,7 +21,7 @@ func TestEachFunctionIsDescribedAndTested(t *testing.T) {
 	}
 
 	for place, text := range places {
-		for _, name := range functions {
+		for _, name := range slices.Concat(functions, measures) {
 			if !strings.Contains(text, name+"(") {
 				t.Errorf("%s shows no call of the function %s", place, name)
 			}

@@ -10,7 +10,6 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/search"
-	"tandem/wire"
 )
 
 // instants returns ascending times, of which many have a fraction that begins with that of an earlier one.
@@ -41,17 +40,14 @@ func TestABoundTimeComparesAsATime(t *testing.T) {
 			current, _ := json.Marshal(map[string]any{"at": stored}, SortableTimes())
 			for _, bound := range instants() {
 				forms := []string{string(current)}
-				if !stored.Before(bound) { // a shorter form of an earlier time in the same second can sort too late
-					forms = append(forms, `{"at":"`+stored.UTC().Format(time.RFC3339Nano)+`"}`)
-				}
-				if stored.Nanosecond()%1e6 == 0 && bound.Nanosecond()%1e6 == 0 {
-					forms = append(forms, `{"at":"`+wire.FormatTime(stored.UnixMilli())+`"}`)
+				for _, layout := range []string{time.RFC3339Nano, "2006-01-02 15:04:05.999999999-07", "2006-01-02t15:04:05.000000000 -0700"} {
+					forms = append(forms, `{"at":"`+stored.Format(layout)+`"}`, `{"at":["`+stored.UTC().Format(layout)+`"]}`)
 				}
 
 				want := strings.ContainsRune(orders, rune("<=>"[stored.Compare(bound)+1]))
 				for _, attributes := range forms {
 					check("attributes.at "+op+" ?", bound, attributes, want)
-					check("id=b OR -attributes.at"+op+"( ? ) id=a", bound, attributes, !want)
+					check("(id=b OR -attributes.at"+op+"( ? )) id=a", bound, attributes, !want)
 					check("NOT attributes.at"+op+"?", bound, attributes, !want)
 				}
 			}
@@ -60,19 +56,15 @@ func TestABoundTimeComparesAsATime(t *testing.T) {
 	}
 }
 
-func TestBindingRespellsOnlyTimesInAttributes(t *testing.T) {
-	at := time.Date(2026, 1, 31, 0, 0, 0, 123e6, time.UTC)
-	short := strings.NewReplacer("2026-01-31T00:00:00", "", `"`, "")
+func TestAKeyCanBeBound(t *testing.T) {
 	for filter, want := range map[string]string{
-		`created>? name=? attributes.a=?`:              `created>.123Z name=.123Z attributes.a=.123Z`,
-		`attributes."(" = (? OR 7 OR ? OR ?)`:          `attributes.(=(.123000000Z OR .123Z OR 7 OR .123000000Z OR .123Z OR .123Z)`,
-		`attributes.a>=? (attributes.b<?) name=?`:      `attributes.a>=.123000000Z (attributes.b<.123000000Z) name=.123Z`,
-		`attributes.a>(? OR ?) OR attributes.a<=?`:     `attributes.a>(.123Z OR .123Z) OR attributes.a<=.123Z`,
-		`ends_with(attributes.a, ?) ? attributes.a!=?`: `ends_with(attributes.a, .123Z) .123Z attributes.a!=.123Z`,
+		`attributes.orgs.? = ?`:             `attributes.orgs."a.\" OR" = 7`,
+		`-attributes.?.".?".?:*`:            `-attributes."a.\" OR".".?"."7":*`,
+		`starts_with(attributes.?,?) who.?`: `starts_with(attributes."a.\" OR",7) who.?`,
+		`size(attributes.?)>? name="a.?,?"`: `size(attributes."a.\" OR")>7 name="a.?,?"`,
 	} {
-		got, err := BindFilter(filter, []any{at, at, at.Format(time.RFC3339Nano)})
-		if err != nil || short.Replace(got) != want {
-			t.Errorf("%s: got %s and the error %v, want %s", filter, short.Replace(got), err, want)
+		if got, err := BindFilter(filter, []any{`a." OR`, 7}); err != nil || got != want {
+			t.Errorf("%s: got %s and the error %v, want %s", filter, got, err, want)
 		}
 	}
 }

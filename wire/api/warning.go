@@ -20,12 +20,13 @@ const WarningHeader = "Tandem-Warning"
 // The patterns apply to a value as it is written. So an escape silences a warning, which BindFilter relies on.
 var (
 	onlyDate  = regexp.MustCompile(`^["']?\d{4}-\d\d-\d\d["']?$`)
-	otherTime = regexp.MustCompile(`(?i)^["']?((now|today|yesterday)\b|\$|\d\d?[/.]\d\d?[/.]\d{4}|` +
+	otherTime = regexp.MustCompile(`(?i)^["']?((now|today|yesterday)\b|\$|` +
 		`-?\d+ ?([dhwy]|days?|hours?|weeks?|months?|years?)\b)`)
 	wildcard  = regexp.MustCompile(`\*|^["']?%|%["']?$`)
 	usualSign = regexp.MustCompile(`^["']?([\d.]+ ?%|[\w:]+:\*)["']?$`) // a percentage, or a permission
 	month     = regexp.MustCompile(`^\d{4}-\d\d$`)
-	likeTime  = regexp.MustCompile(`^["']?\d{4}([-/.]\d\d?[-/.]\d\d?([Tt ,+_].*)?|\d{4}T\d.*)["']?$`)
+	likeTime  = regexp.MustCompile(`^["']?((\d{4}[-/.]\d\d?[-/.]\d\d?|\d\d?[/.]\d\d?[/.]\d{4})([Tt ,+_].*)?|` +
+		`\d{8}T\d.*)["']?$`)
 
 	arrayPosition   = regexp.MustCompile(`^attributes(\.` + keyPattern + `)+\.\d+(\.|$)`)
 	joinedDirection = regexp.MustCompile(`(?i)[:+=|;](asc|desc|-?1)$`)

@@ -13,15 +13,15 @@ func parseStrictly(name, text string) (ListQuery, []FieldError) {
 
 // In each filter, ^ marks the doubtful part.
 func TestASlipWarnsOrIsRefused(t *testing.T) {
-	for _, marked := range []string{`attributes.seen<^now-90d`, `attributes.seen<^"now-90d"`, `attributes.seen<^31.1.2025`,
+	for _, marked := range []string{`attributes.seen<^now-90d`, `NOT attributes.seen<^"now-90d"`, `attributes.seen<^31.1.2025`,
 		`attributes.seen<^created`, `attributes.a!=^attributes.b`, `attributes.a!=^$PLAN`, `attributes.a!=^True`, `email!=^NULL`,
 		`attributes.a=(1 OR ^None)`, `group=7 OR ^8`, `name="a" OR ^"b"`, `ends_with(email, "a") OR ^"b"`, `created=^2025-01-31`,
 		`updated<=^"2025-01-31"`, `email!=^"*@acme.example"`, `email!=^'%@acme.example'`, `NOT ^"*@acme.example"`,
 		`^attributes.roles.0="admin"`, `ada ^or grace`, `plan ^is pro`, `attributes.city=New ^York`, `created<2025-01-31 -^90d`,
 		`^- group=7`, `^name~ada`, `NOT ^verified`, `group!=1 OR ^group!=2`, `NOT id=a OR NOT ^id=b`, `group=1 OR -^1`,
-		`attributes.seen<^"90 days ago"`, `attributes.seen<^"31/01/2025"`, `attributes.seen>^"$CUTOFF"`, `email!=^"a%"`,
+		`attributes.seen<^"2025-31-01"`, `attributes.seen<^"31/01/2025"`, `attributes.seen>^"2025-01-31T09:00:00 01:00"`, `email!=^"a%"`,
 		`attributes.zip!=^"10%"`, `NOT attributes.may:^"users:*"`, `NOT starts_with(name, ^"a*")`,
-		`group=1 AND name=a OR ^group=2 AND name=b`} {
+		`attributes.confirmed!=^email`, `name=^Email`, `starts_with(email, ^name)`, `name="a*" AND (group=7 OR ^8)`} {
 		before, after, _ := strings.Cut(marked, "^")
 		lax, bad := ParseListQuery(url.Values{"filter": {before + after}, "strict": {"false"}})
 		if bad != nil || lax.Warning.Detail == "" || lax.Position != 0 {
@@ -43,14 +43,24 @@ func TestASlipWarnsOrIsRefused(t *testing.T) {
 	}
 }
 
+func TestQuotedTextIsAValueWithAdvice(t *testing.T) {
+	for _, filter := range []string{`email="a*b@example.org"`, `email="%x"`, `attributes.nick>"today"`, `attributes.a:"*"`,
+		`attributes.nick>"$ara"`, `NOT email!="*"`} {
+		q, bad := parseStrictly("filter", filter)
+		if _, badCondition := ParseCondition(&LastCondition{}, filter, false); bad != nil || badCondition != nil || q.Warning.Detail == "" {
+			t.Errorf("%s: got %v, %v and the warning %q, want only a warning", filter, bad, badCondition, q.Warning.Detail)
+		}
+	}
+}
+
 func TestAnOrdinaryFilterIsStrict(t *testing.T) {
-	for _, filter := range []string{`attributes.plan!=free`, `attributes.provider=email`, `attributes.a!=true ada`, `name>Z`,
+	for _, filter := range []string{`attributes.plan!=free`, `attributes.provider="email"`, `attributes.a!=true ada`, `name>Z`,
 		`attributes.seen<2025-01-31`, `attributes.born=2025-01-31`, `attributes.n>=-1.5`, `attributes.a<"b"`, `name="Null"`,
 		`created>=2025-01-31 created<2025-02-01`, `group=(7 OR 8) ada`, `group=7 ada`, `group=7 OR (8)`, `ada OR grace`, `or`,
 		`-ada`, `NOT "ada"`, `NOT attributes.a:*`, `attributes.a."0"=1`, `attributes.2025=1`, `name="\u002a"`, `name=""`,
 		`NOT (group=1 OR group=2)`, `group!=1 group!=2`, `attributes.a=true(id=a)`, `attributes.off="10%"`,
 		`attributes.may:"users:*"`, `NOT (attributes.roles=a AND attributes.roles=b)`, `created<=2025-01-31T00:00:00Z`,
-		`attributes.price>"\u00245"`, `id:* AND group=1 OR group=2 AND name=b`, `id:* AND (name=a OR group=2) AND name=b`} {
+		`attributes.price>"\u00245"`, `id:* AND (name=a OR group=2) AND name=b`} {
 		if _, bad := parseStrictly("filter", filter); bad != nil {
 			t.Errorf("%s: got %v", filter, bad)
 		}
