@@ -80,7 +80,7 @@ func planQuery(j *Job, need *requirements) plan {
 	if value := &need.unique; value.field != "" {
 		term := &need.terms[value.term]
 		hasInnerPlus := strings.LastIndexByte(term.Value, '+') > len(`"`) // a leading one is that of a phone number
-		p.literalPlus = term.Op&^search.Caseless == search.HasLooseText && hasInnerPlus
+		p.literalPlus = term.Op&^search.UniqueFlags == search.HasLooseText && hasInnerPlus
 
 		if value.isVerified && !slices.Contains(j.unsuitable, FromUnique) {
 			// The lookup proves the term. Removing it leaves the others intact, because none jumps over a required term.
@@ -113,7 +113,7 @@ func planQuery(j *Job, need *requirements) plan {
 // withOperator returns a copy of terms in which one has another operator. It still ignores case if it did.
 func withOperator(terms []search.Term, i int, op search.Op) []search.Term {
 	terms = slices.Clone(terms)
-	terms[i].Op = op | (terms[i].Op & search.Caseless)
+	terms[i].Op = op | (terms[i].Op & search.UniqueFlags)
 
 	return terms
 }

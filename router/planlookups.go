@@ -90,7 +90,7 @@ func planLookups(j *Job, uniques []search.UniqueField, views []shard.View) plan 
 // leaveOut makes some terms reject the user who satisfies the identifying term i. A jump of 0 rejects.
 func leaveOut(terms []search.Term, i int) {
 	terms[i].Then = 0
-	if terms[i].Op&^search.Caseless == search.Has { // the next term never holds; see branchesOf
+	if terms[i].Op&^search.UniqueFlags == search.Has { // the next term never holds; see branchesOf
 		terms[i+1].Then = 0
 	}
 }
@@ -117,7 +117,7 @@ func testsGroup(t *search.Term) bool { return t.Field == "group" && t.Op == sear
 func identifyingFields(terms []search.Term, uniques []search.UniqueField, group string) []string {
 	fields := make([]string, len(terms))
 	for i, t := range terms {
-		op := t.Op &^ search.Caseless
+		op := t.Op &^ search.UniqueFlags
 		requiresString := (op == search.Equal || op == search.Has) && t.Value[0] == '"'
 		if !requiresString {
 			continue
@@ -169,7 +169,7 @@ func branchesOf(terms []search.Term, fields []string, group string) []branch {
 
 		// The filter a:b becomes two terms: a has the element b, or else a is an object with the key b. A unique
 		// attribute is never an object, so the second term fails too.
-		if b.identifies && t.Op&^search.Caseless == search.Has {
+		if b.identifies && t.Op&^search.UniqueFlags == search.Has {
 			b.fails = branches[i+1].fails
 		}
 		branches[i] = b

@@ -75,7 +75,7 @@ func fieldsOf(q *search.Query) []string {
 		}
 
 		// The filter a:b also tests for the key a.b, in a second term. That field would reveal the value b.
-		if isValue := i > 0 && q.Terms[i-1].Op&^search.Caseless == search.Has; !isValue {
+		if isValue := i > 0 && q.Terms[i-1].Op&^search.UniqueFlags == search.Has; !isValue {
 			fields = append(fields, t.Field)
 		}
 	}

@@ -230,3 +230,22 @@ func TestFiltersMeanWhatTheManualSays(t *testing.T) {
 	}
 	check("with indexes")
 }
+
+// Rule R128, for the rejection that a gateway decides.
+func TestAWriteOfATakenValueStaysRejected(t *testing.T) {
+	t.Parallel()
+	c := startTest(t, 3)
+	c.mustTandem("index", "create", "email", "--unique")
+	c.must(201, "POST", "/api/user", `{"id":"other","name":"","email":"other@x","group":0}`)
+
+	for method, path := range map[string]string{"POST": "/api/user", "PATCH": "/api/user/other"} {
+		id := map[string]string{"POST": "new", "PATCH": "other"}[method]
+		body := fmt.Sprintf(`{"id":%q,"name":"","email":"%s@x","group":0}`, id, method)
+		c.must(201, "POST", "/api/user", strings.Replace(body, id, "owner", 1))
+
+		c.must(409, method, path, body, "Idempotency-Key", "first")
+		c.must(204, "DELETE", "/api/user/owner", "")
+		c.must(409, method, path, body, "Idempotency-Key", "first")
+		c.must(map[string]int{"POST": 201, "PATCH": 200}[method], method, path, body, "Idempotency-Key", "second")
+	}
+}

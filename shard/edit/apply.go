@@ -133,8 +133,8 @@ func typeOf(value string) string {
 	return "a number"
 }
 
-// sum adds two JSON numbers, or says why it cannot. The result has as many decimals as the operand with the most. But an
-// integer stays one if b is whole, because some languages can only send 5 as 5.0.
+// sum adds two JSON numbers, or says why it cannot. The result has as many decimals as the operand with the most. But
+// an integer stays one if b is whole, because some languages can only send 5 as 5.0.
 func sum(a, b string) (result, reason string) {
 	exact := apd.BaseContext // it does not round
 	var total apd.Decimal    // its exponent of 0 keeps a result such as 1e3-1e3 from being written as 0000
@@ -152,7 +152,8 @@ func sum(a, b string) (result, reason string) {
 	}
 
 	result = total.Text('f')
-	if whole, fraction, _ := strings.Cut(result, "."); !strings.ContainsAny(a, ".eE") && strings.Trim(fraction, "0") == "" {
+	whole, fraction, _ := strings.Cut(result, ".")
+	if !strings.ContainsAny(a, ".eE") && strings.Trim(fraction, "0") == "" {
 		return whole, ""
 	}
 

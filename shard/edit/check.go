@@ -62,8 +62,8 @@ func Check(edits []shard.Edit, patch string) *attributes.Fault {
 	return nil
 }
 
-// CheckPatch returns the fault of a merge patch that would turn a stored number or array into an object, or nil. Such a
-// patch is nearly always another store's operator, as in {"credits":{"$inc":1}}, or a position, as in {"roles":{"0":…}}.
+// CheckPatch returns the fault of a merge patch that would turn a stored number or array into an object, or nil. That is
+// nearly always another store's operator, as in {"credits":{"$inc":1}}, or a position, as in {"roles":{"0":…}}.
 func CheckPatch(stored, patch string) *attributes.Fault {
 	type pair struct{ place, stored, patch string }
 

@@ -9,8 +9,8 @@ import (
 	"tandem/shard"
 )
 
-// Rejections has the writes that a leader has rejected within shard.RememberFor, so that a delayed attempt gets the same
-// response even if it could succeed by then (rule R128). They are not in the log, so a new leader begins without any.
+// Rejections has the writes that a leader has rejected within shard.RememberFor, so that a delayed attempt gets the
+// same response even if it could succeed by then (rule R128). They are not in the log, so a new leader has none.
 type Rejections struct {
 	byRequest map[shard.RequestID]*Rejection // the newest of each
 	all       []*Rejection                   // by their expiry

@@ -68,7 +68,7 @@ func Explain(m *Matcher) string {
 	return strings.Join(slices.Compact(failures), "; ")
 }
 
-// describeFailure says that a step had the outcome that was not wanted, and blames a type if no value had the right one.
+// describeFailure says that a step had the outcome that was not wanted, and blames a type only if none fits.
 func describeFailure(s *step, field string, isNegated bool) string {
 	subject, condition := field, s.operator.Name+"…"
 	if s.measure != 0 {

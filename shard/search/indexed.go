@@ -12,7 +12,7 @@ import (
 // The index of a field other than email and group lists each user under at least one index value. No index value begins
 // with another, and they sort in five sections:
 //
-//	a boolean, number or string    its ascending rank, for a time in rankForm; the user then has no other index value
+//	a boolean, number or string    its ascending rank, for a time in RankForm; the user then has no other index value
 //	an element of an array         elementMark, and the element's rank
 //	a key of an object             keyMark, and the key's rank; the object may be an element
 //	too many elements and keys     crowdedValue, instead of them all
@@ -74,14 +74,14 @@ func IndexValues(buffer []IndexValue, name string, v FieldValue, isSparse bool) 
 	case v.JSON[0] != '{':
 		key = appendKey(key, v.JSON)
 		if name != "name" {
-			key = convertTime(key, 0, rankForm)
+			key = ConvertTime(key, 0, RankForm)
 		}
 		return append(values, IndexValue{Text: string(appendRank(text, key, false))})
 	}
 
 	// List each member that is a scalar, and the keys of each that is an object.
 	for _, member := range members {
-		key = convertTime(appendKey(key[:0], member), 0, rankForm)
+		key = ConvertTime(appendKey(key[:0], member), 0, RankForm)
 		if key[0] != otherKey {
 			text = appendRank(append(text[:0], elementMark...), key, false)
 			values = append(values, IndexValue{Text: string(text)})
@@ -172,7 +172,7 @@ func Proves(m *Matcher, field, value string) bool {
 		return false
 	}
 	key := []byte(strings.ReplaceAll(strings.TrimSuffix(rank, rankEnd), "\x00\x01", "\x00")) // undoes appendRank
-	instant := convertTime(slices.Clone(key), 0, instantForm)
+	instant := ConvertTime(slices.Clone(key), 0, InstantForm)
 	isConverted := instant[0] == timeKey && key[len(key)-1] == convertedMark
 
 	for i := 0; i < len(m.steps); {

@@ -15,7 +15,7 @@ const (
 	booleanKey = iota + 1
 	numberKey
 	stringKey
-	timeKey         // only in comparisons; see convertTime
+	timeKey         // only in comparisons; see ConvertTime
 	otherKey = 0xff // null, an array or an object
 )
 

@@ -90,6 +90,7 @@ func NewMatcher(q *Query) *Matcher {
 
 	for at, t := range terms {
 		caseless, measure := t.Op&Caseless != 0, t.Op&(SizeOf|TypeOf)
+		verbatim := t.Op&Verbatim != 0
 		t.Op = comparisonOf(t.Op)
 		if t.Op == HasLooseText {
 			t.Field = strings.ReplaceAll(t.Field, "+", " ")
@@ -103,8 +104,8 @@ func NewMatcher(q *Query) *Matcher {
 
 		// A stored time equals only a time, and is in order with no other text.
 		comparesText := strings.HasPrefix(t.Field, `"`) && strings.HasPrefix(t.Value, `"`) && measure == 0
-		if comparesText && t.Op <= Has && !caseless {
-			s.key = convertTime(s.key, 0, instantForm)
+		if comparesText && t.Op <= Has && !verbatim {
+			s.key = ConvertTime(s.key, 0, InstantForm)
 			s.timed = s.key[0] == timeKey || s.operator.Family == Ordering
 			s.isPeriod = isPeriod(s.key[1:])
 		}
@@ -255,9 +256,9 @@ func Matches(m *Matcher, user *shard.Record) bool {
 							a.keys = append(a.keys[:from], unique.Canonical(shard.IgnoreCase, string(a.keys[from:]), 0)...)
 						}
 						if s.timed {
-							a.keys = convertTime(a.keys, start, instantForm)
+							a.keys = ConvertTime(a.keys, start, InstantForm)
 						} else if onlyRanks {
-							a.keys = convertTime(a.keys, start, rankForm)
+							a.keys = ConvertTime(a.keys, start, RankForm)
 						}
 						a.ends = append(a.ends, len(a.keys))
 					}
@@ -304,8 +305,8 @@ func Matches(m *Matcher, user *shard.Record) bool {
 	return i != rejects
 }
 
-// beginChoice chooses the first of the elements that an Element step has read. Without any, its terms begin in text like
-// the step itself, so that they treat an object or a missing value as they would alone.
+// beginChoice chooses the first of the elements that an Element step has read. Without any, its terms begin in text
+// like the step itself, so that they treat an object or a missing value as they would alone.
 func beginChoice(s *step, text string, depth int) {
 	c, a := s.choice, s.attribute
 	c.elements = c.elements[:0]

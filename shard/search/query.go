@@ -79,7 +79,7 @@ func Required(terms []Term, field string) (index int, value string, found bool) 
 			reach = max(reach, i+1+size)
 		}
 
-		op := t.Op &^ Caseless
+		op := t.Op &^ UniqueFlags
 		isEquality := op == Equal || op == HasText || op == HasLooseText
 		mustHold := !canBeSkipped && t.Then == 1 && t.Else == 0
 		if t.Field != field || !isEquality || !mustHold {
@@ -121,8 +121,8 @@ func AppendUniqueFields(fields []UniqueField, constraints []shard.Constraint) []
 	return fields
 }
 
-// IgnoreCase returns terms in which a test is Caseless if its field's constraint is, and its operator can be. So is one
-// for a time in any unique attribute, which then compares as a text: a constraint knows only the spelling.
+// IgnoreCase returns terms in which a test is Caseless if its field's constraint is, and its operator can be. Such a
+// test of a unique attribute is also Verbatim if its value may be a time.
 func IgnoreCase(terms []Term, uniques []UniqueField) []Term {
 	given := terms
 	for _, u := range uniques {
@@ -131,13 +131,15 @@ func IgnoreCase(terms []Term, uniques []UniqueField) []Term {
 				continue
 			}
 
-			key := append([]byte{stringKey}, strings.Trim(t.Value, `"`)...) // a time has no escapes
-			isTime := t.Field[0] == '"' && t.Op <= Has && convertTime(key, 0, instantForm)[0] == timeKey
-			if isTime || shard.HasOption(u.Field, shard.IgnoreCase) {
-				if &terms[0] == &given[0] {
-					terms = slices.Clone(given)
-				}
-				terms[i].Op |= Caseless
+			if shard.HasOption(u.Field, shard.IgnoreCase) {
+				t.Op |= Caseless
+			}
+			if t.Field[0] == '"' && hasShape([]byte(t.Value), `"`+anyDate) {
+				t.Op |= Verbatim
+			}
+			if t.Op != given[i].Op {
+				terms = slices.Clone(terms)
+				terms[i] = t
 			}
 		}
 	}
@@ -151,11 +153,22 @@ var validPath = regexp.MustCompile(`^(?:"(?:\\.|[^"\\\n])*"\n)*"(?:\\.|[^"\\\n])
 // IsPath reports whether a text from the network is a result of Path.
 func IsPath(text string) bool { return validPath.MatchString(text) }
 
-// IsValid reports whether a query from the network is well-formed.
+// MaxPairedTerms limits the terms that are tested for each pair of the elements of two arrays.
+const MaxPairedTerms = 12
+
+// IsValid reports whether a query is well-formed, and whether the elements that it tries are few enough for any user.
+// Only an OR or a NOT that ties two arrays together needs their pairs, and none may tie three.
 func IsValid(q *Query) bool {
 	isField := func(f string) bool { return slices.Contains(Fields, f) || IsPath(f) }
+
+	type choice struct {
+		path        string
+		end, arrays int // arrays counts the unrelated ones whose elements are combined
+	}
+	open := append(make([]choice, 0, 4), choice{end: len(q.Terms), arrays: 1})
+
 	for i, t := range q.Terms {
-		op := t.Op &^ Caseless
+		op := t.Op &^ UniqueFlags
 		isKnown := OperatorOf(op).Op != 0
 		hasField := op == Contains || isField(t.Field)
 		hasValue := op == Present || jsontext.Value(t.Value).IsValid()
@@ -164,7 +177,26 @@ func IsValid(q *Query) bool {
 		if !isWellFormed || jumpsPastEnd {
 			return false
 		}
+
+		for open[len(open)-1].end <= i {
+			open = open[:len(open)-1]
+		}
+		if op != Element {
+			continue
+		}
+		outer := open[len(open)-1]
+		size, _ := strconv.Atoi(t.Value)
+		inner := choice{path: t.Field, end: i + 1 + size, arrays: outer.arrays}
+		if !isWithin(inner.path, outer.path) {
+			inner.arrays++
+		}
+		isNested := 0 < size && size < outer.end-i && t.Then == 1
+		tooMany := inner.arrays > 2 || (inner.arrays == 2 && size > MaxPairedTerms)
+		if !isNested || t.Field[0] != '"' || tooMany {
+			return false
+		}
+		open = append(open, inner)
 	}
 
-	return (q.Order == "" || isField(q.Order)) && IsBounded(q.Terms)
+	return q.Order == "" || isField(q.Order)
 }

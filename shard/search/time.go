@@ -4,11 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"strings"
-	"time"
 )
 
-// A string in an attribute is a time if it is a date, or a date with a clock. The separator is T or a space, the seconds
-// and their fraction are optional, and without an offset it is in UTC:
+// A string in an attribute is a time if it is a date, or a date with a clock. The separator is T or a space, the
+// seconds and their fraction are optional, and without an offset it is in UTC:
 //
 //	2026-01-31    2026-01-31T09:30:00Z    2026-01-31 10:30:00.25+01    2026-01-31T04:30-0500
 
@@ -18,35 +17,36 @@ const secondBytes = len("2006-01-02T15:04:05")
 // anyDate is the shape of a date; see hasShape.
 const anyDate = "9999-19-39"
 
-// timeForm says what convertTime makes of a time.
-type timeForm int
+// TimeForm says what ConvertTime makes of a time.
+type TimeForm int
 
+// The forms.
 const (
-	// instantForm is for comparisons. It has timeKey and the time in UTC, without a zone or a fraction's trailing zeros.
-	instantForm timeForm = iota
+	// InstantForm is for comparisons. It has timeKey and the time in UTC, without a zone or a fraction's trailing zeros.
+	InstantForm TimeForm = iota
 
-	// rankForm is for orders and indexes. It stays a string, and is unchanged if that sorts by its second in UTC
+	// RankForm is for orders and indexes. It stays a string, and is unchanged if that sorts by its second in UTC
 	// already. Otherwise it has the instant's text and convertedMark.
-	rankForm
+	RankForm
 )
 
 // convertedMark is a spelling of UTC too, so converting a rank again leaves it as it is.
 const convertedMark = 'z'
 
-// offsetLayouts has the layout of an offset, by its length.
-var offsetLayouts = [...]string{3: "-07", 5: "-0700", 6: "-07:00"}
+// offsetShapes has the shape of an offset after its sign, by the offset's length.
+var offsetShapes = map[int]string{3: "29", 5: "2959", 6: "29:59"}
 
-// convertTime rewrites the key at b[at:] if it is that of a time, and returns b as it is otherwise. A scan calls it for
-// each user, so only an offset takes the cost of package time.
-func convertTime(b []byte, at int, form timeForm) []byte {
+// ConvertTime rewrites the key at b[at:] if it is that of a time, and returns b as it is otherwise. A scan calls it for
+// each user. Package time would be slower, and would consult the machine's zone.
+func ConvertTime(b []byte, at int, form TimeForm) []byte {
 	text := b[at+1:]
 	if b[at] != stringKey || !hasShape(text, anyDate) {
 		return b
 	}
 
 	// Fill the parts that the text has into the time of the date's start.
-	utc := append(append(make([]byte, 0, 40), text[:len(time.DateOnly)]...), "T00:00:00"...)
-	rest := text[len(time.DateOnly):]
+	utc := append(append(make([]byte, 0, 40), text[:len(anyDate)]...), "T00:00:00"...)
+	rest := text[len(anyDate):]
 	sortsRight := len(rest) == 0 || hasShape(rest, "T29:59:69")
 	if len(rest) > 0 {
 		if strings.IndexByte("Tt ", rest[0]) < 0 || !hasShape(rest[1:], "29:59") {
@@ -54,48 +54,81 @@ func convertTime(b []byte, at int, form timeForm) []byte {
 		}
 		clock := len("15:04")
 		if hasShape(rest[1+clock:], ":69") {
-			clock = len(time.TimeOnly)
+			clock = len("15:04:05")
 		}
-		copy(utc[len(time.DateOnly)+1:], rest[1:1+clock])
+		copy(utc[len(anyDate)+1:], rest[1:1+clock])
 		rest = rest[1+clock:]
 
-		if clock == len(time.TimeOnly) && hasShape(rest, ".9") {
+		if clock == len("15:04:05") && hasShape(rest, ".9") {
 			zone := bytes.TrimLeft(rest[1:], "0123456789")
 			fraction := bytes.TrimRight(rest[:len(rest)-len(zone)], "0")
 			utc = append(utc, bytes.TrimSuffix(fraction, []byte("."))...)
 			rest = zone
 		}
 	}
-	month, day := string(utc[5:7]), string(utc[8:10])
-	isDate := "00" < month && month <= "12" && "00" < day && day <= "31"
-	if !isDate || string(utc[11:13]) > "23" {
+	month, day, hour := twoDigits(utc[5:]), twoDigits(utc[8:]), twoDigits(utc[11:])
+	year := 100*twoDigits(utc) + twoDigits(utc[2:])
+	isDate := 1 <= month && month <= 12 && 1 <= day
+	if !isDate || day > daysIn(year, month) || hour > 23 {
 		return b
 	}
 
+	offset := 0 // in minutes
 	switch zone := bytes.TrimPrefix(rest, []byte(" ")); string(zone) {
-	case "", "Z", "z", "UTC", "+00", "+00:00":
+	case "", "Z", "z", "UTC":
 	default:
-		const toMinute = "2006-01-02T15:04" // an offset leaves the seconds alone, also a leap second
-		if len(zone) >= len(offsetLayouts) {
+		shape := offsetShapes[len(zone)]
+		if shape == "" || (zone[0] != '+' && zone[0] != '-') || !hasShape(zone[1:], shape) || twoDigits(zone[1:]) > 23 {
 			return b
 		}
-		t, err := time.Parse(toMinute+offsetLayouts[len(zone)], string(utc[:len(toMinute)])+string(zone))
-		converted := t.UTC().Format(toMinute)
-		if err != nil || len(converted) != len(toMinute) { // the year may have outgrown its digits
+		offset = 60 * twoDigits(zone[1:])
+		if len(shape) > 2 {
+			offset += twoDigits(zone[len(zone)-2:])
+		}
+		if zone[0] == '-' {
+			offset = -offset
+		}
+	}
+
+	// An offset moves the date by at most a day. It leaves the seconds alone, also a leap second.
+	if offset != 0 {
+		minutes := 60*hour + twoDigits(utc[14:]) - offset + 24*60 // since the start of the day before
+		day += minutes/(24*60) - 1
+		if day == 0 {
+			year, month = year-1+(month+10)/12, (month+10)%12+1
+			day = daysIn(year, month)
+		} else if day > daysIn(year, month) {
+			year, month = year+month/12, month%12+1
+			day = 1
+		}
+		if year < 0 || year > 9999 {
 			return b
 		}
-		sortsRight = sortsRight && converted == string(utc[:len(toMinute)])
-		copy(utc, converted)
+		for i, n := range [...]int{year / 100, year % 100, month, day, minutes / 60 % 24, minutes % 60} {
+			place := max(3*i-1, 0) // of its digits in utc
+			utc[place], utc[place+1] = byte('0'+n/10), byte('0'+n%10)
+		}
+		sortsRight = false
 	}
 
 	switch {
-	case form == instantForm:
+	case form == InstantForm:
 		return append(append(b[:at], timeKey), utc...)
 	case sortsRight:
 		return b
 	}
 
 	return append(append(b[:at+1], utc...), convertedMark)
+}
+
+func twoDigits(text []byte) int { return 10*int(text[0]-'0') + int(text[1]-'0') }
+
+func daysIn(year, month int) int {
+	if isLeap := year%4 == 0 && (year%100 != 0 || year%400 == 0); month == 2 && isLeap {
+		return 29
+	}
+
+	return [...]int{31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31}[month-1]
 }
 
 // hasShape reports whether a text begins like a pattern, in which a digit stands for any up to itself.
@@ -118,9 +151,13 @@ func isPeriod(text []byte) bool {
 }
 
 // IsTime reports whether filters take the text of an attribute for a time.
-func IsTime(text string) bool {
-	return convertTime(append([]byte{stringKey}, text...), 0, instantForm)[0] == timeKey
-}
+func IsTime(text string) bool { return IsInstant(ConvertTime(TextKey(text), 0, InstantForm)) }
+
+// TextKey returns the key of a string.
+func TextKey(text string) []byte { return append([]byte{stringKey}, text...) }
+
+// IsInstant reports whether a key is that of a time in InstantForm.
+func IsInstant(key []byte) bool { return key[0] == timeKey }
 
 // TimeRanges are the parts of an attribute's index that can have times.
 var TimeRanges = []Range{allTimes, {From: elementMark + allTimes.From, To: elementMark + allTimes.To}}
@@ -132,11 +169,11 @@ var allTimes = Range{From: string(rune(stringKey)) + "0", To: string(rune(string
 func IsUnconverted(record []byte) bool {
 	key, _, _ := bytes.Cut(bytes.TrimPrefix(record, []byte(elementMark)), []byte(rankEnd))
 
-	return !bytes.Equal(convertTime(append(make([]byte, 0, 64), key...), 0, rankForm), key)
+	return !bytes.Equal(ConvertTime(append(make([]byte, 0, 64), key...), 0, RankForm), key)
 }
 
-// timeRanges returns the records that can satisfy a comparison with a time: one range for an ordering, and up to two for
-// an equality. They are exact to the second.
+// timeRanges returns the records that can satisfy a comparison with a time: one range for an ordering, and up to two
+// for an equality. They are exact to the second.
 func timeRanges(s *step) []Range {
 	second := string(rune(stringKey)) + string(s.key[1:1+secondBytes])
 	date, isMidnight := strings.CutSuffix(second, "T00:00:00")
@@ -175,15 +212,27 @@ func withOffsets(r Range, prefix []byte) Range {
 		return r
 	}
 
-	// Complete the first and the last date with the prefix, and go a day beyond each.
+	// Complete the first and the last date with the prefix, and go at least a day beyond each.
 	var year, month, day int
 	_, _ = fmt.Sscanf(string(date)+"0000-00-00"[len(date):], "%d-%d-%d", &year, &month, &day)
-	first := time.Date(year, time.Month(max(month, 1)), max(day, 1)-1, 0, 0, 0, 0, time.UTC)
-	_, _ = fmt.Sscanf(string(date)+"9999-99-99"[len(date):], "%d-%d-%d", &year, &month, &day)
-	last := time.Date(year, time.Month(min(month, 12)), min(day, 31)+2, 0, 0, 0, 0, time.UTC)
+	day--
+	if day < 1 {
+		month, day = month-1, 28
+	}
+	if month < 1 {
+		year, month = year-1, 12
+	}
+	r.From = min(r.From, fmt.Sprintf("%c%04d-%02d-%02d", stringKey, year, month, day))
 
-	r.From = min(r.From, string(rune(stringKey))+first.Format(time.DateOnly))
-	r.To = max(r.To, string(rune(stringKey))+last.Format(time.DateOnly))
+	_, _ = fmt.Sscanf(string(date)+"9999-99-99"[len(date):], "%d-%d-%d", &year, &month, &day)
+	day += 2
+	if day > 29 {
+		month, day = month+1, 2
+	}
+	if month > 12 {
+		year, month = year+1, 1
+	}
+	r.To = max(r.To, fmt.Sprintf("%c%04d-%02d-%02d", stringKey, year, month, day))
 
 	return r
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/alecthomas/participle/v2/lexer"
 )
 
-// placeholderInWord matches what BindFilter must tell apart in a word with a path: a quoted key, the ? of a key, and that
-// of a value which follows the comma of a call without a space.
+// placeholderInWord matches what BindFilter must tell apart in a word with a path: a quoted key, the ? of a key, and
+// that of a value which follows the comma of a call without a space.
 var placeholderInWord = regexp.MustCompile(quotedPattern + `|[.,]\?`)
 
 // startsWithPath matches the tokens that have a path: by itself, in a call or in a measure.

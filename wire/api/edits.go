@@ -108,7 +108,7 @@ func ParseCondition(last *LastCondition, filter string, lenient bool) ([]search.
 	if err == nil {
 		terms = search.Program(clauseOf(branches))
 	}
-	if !search.IsBounded(terms) {
+	if !search.IsValid(&search.Query{Terms: terms}) {
 		err = errUnbounded
 	}
 	if err != nil {

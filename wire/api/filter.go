@@ -212,7 +212,7 @@ func clauseOf(branches []branch) *search.Clause {
 	return groups[0]
 }
 
-// errUnbounded is the fault of a filter whose terms fail search.IsBounded.
+// errUnbounded is the fault of a filter that the parser accepts, but search.IsValid does not.
 var errUnbounded = expectedAt(0, fmt.Sprintf("an OR or NOT that ties at most two attributes together, in at most %d "+
 	"conditions, if AND joins different keys of each; give each alternative its own AND", search.MaxPairedTerms))
 

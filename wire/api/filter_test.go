@@ -166,16 +166,16 @@ func TestSimpleParametersHoldForOneElement(t *testing.T) {
 
 func TestAFailureNamesItsCondition(t *testing.T) {
 	for filter, want := range map[string]string{
-		`name:* AND attributes.big<5 AND id=1`:                   `attributes.big<… does not hold`,
-		`attributes.zip=12`:                                      `attributes.zip=… does not hold, because it compares a number with a text`,
-		`attributes.day<"now"`:                                   `attributes.day<… does not hold, because it compares a text with a time`,
-		`attributes.nothing>1`:                                   `attributes.nothing>… does not hold, because the user has no such attribute`,
-		`(id=1 OR id=007) AND (group=1 OR NOT attributes.plan:*)`:   `group=… does not hold; NOT attributes.plan:* does not hold`,
-		`attributes.roles:"secret"`:                              `attributes.roles:… does not hold`,
-		`NOT attributes.address:city`:                            `NOT attributes.address:… does not hold`,
-		`size(attributes."a.b c")>1`:                             `size(attributes."a.b c")>… does not hold`,
-		`attributes.pairs.by=x attributes.pairs.id=2`:            `no element of attributes.pairs satisfies all its conditions`,
-		`attributes.address.city=Oslo attributes.address.plan=x`: `attributes.address.plan=… does not hold`,
+		`name:* AND attributes.big<5 AND id=1`:                    `attributes.big<… does not hold`,
+		`attributes.zip=12`:                                       `attributes.zip=… does not hold, because it compares a number with a text`,
+		`attributes.day<"now"`:                                    `attributes.day<… does not hold, because it compares a text with a time`,
+		`attributes.nothing>1`:                                    `attributes.nothing>… does not hold, because the user has no such attribute`,
+		`(id=1 OR id=007) AND (group=1 OR NOT attributes.plan:*)`: `group=… does not hold; NOT attributes.plan:* does not hold`,
+		`attributes.roles:"secret"`:                               `attributes.roles:… does not hold`,
+		`NOT attributes.address:city`:                             `NOT attributes.address:… does not hold`,
+		`size(attributes."a.b c")>1`:                              `size(attributes."a.b c")>… does not hold`,
+		`attributes.pairs.by=x attributes.pairs.id=2`:             `no element of attributes.pairs satisfies all its conditions`,
+		`attributes.address.city=Oslo attributes.address.plan=x`:  `attributes.address.plan=… does not hold`,
 	} {
 		terms, bad := ParseCondition(&LastCondition{}, filter, false)
 		m := search.NewMatcher(&search.Query{Terms: terms})

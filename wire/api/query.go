@@ -88,7 +88,7 @@ func ParseListQuery(values url.Values, loose ...string) (q ListQuery, bad []Fiel
 	if all != nil {
 		q.Search.Terms = search.Program(&search.Clause{Operands: all})
 	}
-	if !search.IsBounded(q.Search.Terms) {
+	if len(bad) == 0 && !search.IsValid(&q.Search) {
 		bad = append(bad, rejectFilter(&q, "", errUnbounded))
 	}
 

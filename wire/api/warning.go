@@ -42,6 +42,7 @@ func filterWarning(branches []branch, text string) (warning FieldError, position
 
 	for i, b := range branches {
 		var doubt string
+		isAttribute := b.Subject != nil && strings.HasPrefix(b.Subject.Text, AttributePrefix)
 		at := b.Subject // the word that the doubt is about
 		switch {
 		case b.Group != nil:
@@ -58,6 +59,11 @@ func filterWarning(branches []branch, text string) (warning FieldError, position
 		for _, value := range b.Values {
 			if doubt != "" || b.measure != 0 {
 				break
+			}
+
+			key := search.ConvertTime(search.TextKey(value.literal), 0, search.InstantForm)
+			if isAttribute && search.IsInstant(key) {
+				continue
 			}
 
 			// Quoted text is a value, whatever a visitor has typed. If it was meant otherwise, it selects too few users.
@@ -113,8 +119,6 @@ func doubtValue(b branch, w *word) string {
 	case isTime && slices.Contains([]string{"=", "!=", "<="}, b.Op) && onlyDate.MatchString(w.Text):
 		return "a date is read as its first instant in UTC, not as the whole day; for a day, write a range such as " +
 			"created>=2026-01-31 AND created<2026-02-01"
-	case ranksAttribute && search.IsTime(w.literal):
-		return ""
 	case ranksAttribute && likeTime.MatchString(w.Text):
 		return "the value is read as a text, because it is no valid time; write " + expectedTime + ", and a + in a URL as %2B"
 	case isQuoted, isAttribute && (w.Text == "true" || w.Text == "false"):

@@ -6,12 +6,13 @@ import json
 import re
 import sys
 from datetime import datetime, timedelta, timezone
+from typing import Any
 
 TYPES = {type(None): "null", bool: "boolean", int: "number", float: "number", str: "string", list: "array",
          dict: "object"}
 
 
-def values_at(scope, path, whole=False):
+def values_at(scope: Any, path: Any, whole: bool = False) -> Any:
     """Returns the values at a path, and whether an array was entered. With whole, one at the path's end is not."""
     parents, entered = ([scope[path[:-1]]], False) if path[:-1] in scope else values_at(scope, path[:-1])
     found = [p[path[-1]] for p in parents if isinstance(p, dict) and path[-1] in p]
@@ -19,7 +20,7 @@ def values_at(scope, path, whole=False):
     return [e for v in found for e in (v if v in arrays else [v])], entered or arrays != []
 
 
-def typed(value):
+def typed(value: Any) -> Any:
     """Returns the type of a value, and what it is compared by."""
     if isinstance(value, str) and re.match(r"\d{4}-\d\d-\d\d", value):
         time = datetime.fromisoformat(value)
@@ -27,7 +28,7 @@ def typed(value):
     return TYPES[type(value)], value
 
 
-def satisfies(value, op, sought):
+def satisfies(value: Any, op: str, sought: Any) -> Any:
     if op == "starts_with":
         return isinstance(value, str) and value.startswith(sought)
     (kind, a), (sought_kind, b) = typed(value), typed(sought)
@@ -36,7 +37,7 @@ def satisfies(value, op, sought):
     return kind == sought_kind and ("<" if a < b else ">" if a > b else "=") in op
 
 
-def condition_holds(e, scope):
+def condition_holds(e: Any, scope: Any) -> Any:
     values, entered = values_at(scope, tuple(e["Path"].split(".")), whole=e["Measure"] != "")
     if e["Measure"] == "size":
         values = [len(v) for v in values if isinstance(v, (str, list, dict))]
@@ -48,7 +49,7 @@ def condition_holds(e, scope):
     return any(satisfies(v, e["Op"], e["Value"]) for v in values)
 
 
-def paths(e, negated=False):
+def paths(e: Any, negated: bool = False) -> Any:
     """Returns the path of each condition, and whether that asks for a value rather than excluding one."""
     negated ^= e["Not"]
     if e["Operands"]:
@@ -56,9 +57,9 @@ def paths(e, negated=False):
     return [(tuple(e["Path"].split(".")), negated == (e["Op"] == "!="))]
 
 
-def joined(operands, ignores=lambda operand, array: False):
+def joined(operands: Any, ignores: Any = lambda operand, array: False) -> Any:
     """Returns the arrays below which several operands test different keys, and not only to exclude values."""
-    tests = {}
+    tests: Any = {}
     for i, operand in enumerate(operands):
         for path, asks in paths(operand):
             for n in (n for n in range(1, len(path)) if not ignores(operand, path[:n])):
@@ -67,12 +68,12 @@ def joined(operands, ignores=lambda operand, array: False):
     return sorted(a for a, (who, keys, asks) in columns.items() if len(who) > 1 and len(keys) > 1 and True in asks)
 
 
-def holds(e, scope):
+def holds(e: Any, scope: Any) -> Any:
     operands = e["Operands"]
     if e["Op"] != "AND":
         return e["Not"] != (any(holds(o, scope) for o in operands) if operands else condition_holds(e, scope))
 
-    def apart(group, path=None):
+    def apart(group: Any, path: Any = None) -> Any:
         """Says whether a group chooses an element of its own, at a path or anywhere."""
         shared = {p for p, _ in paths(group)} & {p for o in operands if o is not group for p, _ in paths(o)}
         arrays = [a for a in joined(group["Operands"] or []) for p in shared if p[:-1][:len(a)] == a]
