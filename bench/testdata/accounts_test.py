@@ -48,9 +48,9 @@ def program(*arguments: str, password: str = "", code: int = 0) -> str:
     with tempfile.TemporaryDirectory() as directory:
         for module in accounts, tandem:
             shutil.copy(must(module.__file__), directory)
-        done = subprocess.run([sys.executable, "-E", "accounts.py", *arguments], cwd=directory, input=password + "\n",
-                              capture_output=True, text=True)
-    assert done.returncode == code, done
+        done = subprocess.run([sys.executable, "-E", "-W", "error", "accounts.py", *arguments], cwd=directory,
+                              input=password + "\n", capture_output=True, text=True)
+    assert done.returncode == code and "ResourceWarning" not in done.stderr, done
     return (done.stderr if code else done.stdout).strip()
 
 
@@ -163,6 +163,7 @@ class Flows(unittest.TestCase):
 
     def test_login(self) -> None:
         odd = 'zoë"*"\\+&😀@example.org'
+        self.assertEqual(tandem.quote("%a*"), '"%a*"')
         id = must(service.sign_up(odd, "Zoë", OLD))
         self.assertEqual(owner(service.log_in(f" {odd.replace('zo', 'ZO')} ", OLD)), id)
         self.assertIsNone(service.log_in(odd, "\ud800"))

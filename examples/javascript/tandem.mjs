@@ -39,8 +39,7 @@ export class TandemError extends Error {
  * @param {string} text
  */
 export function quote(text) {
-  // The gateway refuses what looks like a wildcard, unless it is escaped.
-  return JSON.stringify(String(text)).replaceAll('*', '\\u002a').replaceAll('%', '\\u0025');
+  return JSON.stringify(String(text));
 }
 
 /**

@@ -339,9 +339,7 @@ def read_password() -> str:
     return getpass.getpass() if sys.stdin.isatty() else sys.stdin.readline().rstrip("\n")
 
 
-def run(arguments: list[str]) -> str:
-    tandem = Tandem(private=True)
-
+def run(tandem: Tandem, arguments: list[str]) -> str:
     def accounts() -> Accounts:
         return Accounts(tandem, os.environ.get("SESSION_ERA", ""))
 
@@ -368,6 +366,7 @@ def run(arguments: list[str]) -> str:
 
 if __name__ == "__main__":
     try:
-        print(run(sys.argv[1:]))
+        with Tandem(private=True) as client:
+            print(run(client, sys.argv[1:]))
     except (NotSetUp, OSError, TandemError, ValueError) as failure:
         sys.exit(str(failure))

@@ -5,9 +5,10 @@
 The values are not private, so every token with the role write can change them.
 """
 import random
+from functools import partial
 
 from accounts import NotSetUp, is_set_up, repeat_if_uncertain
-from tandem import Tandem, TandemError, quote
+from tandem import Json, Tandem, TandemError
 
 
 def count_visit(tandem: Tandem, id: str) -> int | None:
@@ -40,14 +41,16 @@ class Seats:
     def join(self, id: str, team: str, seats: int) -> bool:
         """Returns whether the user now has a seat. Raises TandemError with "invalid_field" for a 17th team."""
         prefix = prefix_of(team)
-        has_no_seat = f"NOT starts_with(attributes.seats, {quote(prefix)})"
+        if not (user := self.tandem.get(id)):
+            return False
         for number in random.sample(range(1, seats + 1), seats):  # in order, every join would try all taken seats
-            take = {"add": {"attributes.seats": [f"{prefix}{number}"]}}
+            # A condition in a filter would not do: under NOT, the gateway refuses a name that looks like a wildcard.
+            def take(user: Json) -> Json | None:
+                return None if seats_of(user, team) else {"add": {"attributes.seats": [f"{prefix}{number}"]}}
+
             try:
-                return bool(repeat_if_uncertain(lambda: self.tandem.patch(id, take, has_no_seat)))
+                return bool(repeat_if_uncertain(partial(self.tandem.update, user, take)))
             except TandemError as error:
-                if error.code == "precondition_failed":
-                    return True
                 if error.code != "not_unique":
                     raise
         return bool(self.held(id, team))  # the team may have fewer seats than when the user joined
@@ -57,8 +60,11 @@ class Seats:
             repeat_if_uncertain(lambda: self.tandem.patch(id, {"remove": {"attributes.seats": held}}))
 
     def held(self, id: str, team: str) -> list[str]:
-        user = self.tandem.get(id) or {"attributes": {}}
-        return [seat for seat in user["attributes"].get("seats") or [] if seat.startswith(prefix_of(team))]
+        return seats_of(self.tandem.get(id) or {"attributes": {}}, team)
+
+
+def seats_of(user: Json, team: str) -> list[str]:
+    return [seat for seat in user["attributes"].get("seats") or [] if seat.startswith(prefix_of(team))]
 
 
 def prefix_of(team: str) -> str:

@@ -11,6 +11,7 @@ import os
 import sqlite3
 import sys
 import time
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 from urllib.error import HTTPError
@@ -60,21 +61,16 @@ def read(db: sqlite3.Connection, gateway: str, follow: bool) -> bool:
                 if line.get("caught_up") and not follow:
                     return True
     except (OSError, ValueError, http.client.HTTPException) as error:
-        if isinstance(error, HTTPError) and error.code not in (429, 502, 503, 504):
-            sys.exit(f"{gateway}: {error}: {error.read().decode(errors='replace')}")
+        if isinstance(error, HTTPError):
+            with error:  # it holds the connection
+                if error.code not in (429, 502, 503, 504):
+                    sys.exit(f"{gateway}: {error}: {error.read().decode(errors='replace')}")
         print(f"{gateway}: {error}", file=sys.stderr)
     db.rollback()  # the next connection repeats what followed the last checkpoint
     return False
 
 
-def main() -> None:
-    if sys.argv[1:] not in ([], ["--follow"]):
-        sys.exit(__doc__)
-    if not GATEWAYS or not all(url.lower().startswith(("http://", "https://")) for url in GATEWAYS):
-        sys.exit("each gateway's URL must begin with http:// or https://")
-    follow = "--follow" in sys.argv
-    os.umask(0o077)  # the file has personal data; SQLite gives its journal the same mode
-    db = sqlite3.connect("users.db")
+def mirror(db: sqlite3.Connection, follow: bool) -> None:
     db.executescript(SCHEMA)
 
     reached, deadline = position(db), time.monotonic() + RETRY_FOR
@@ -85,6 +81,16 @@ def main() -> None:
             sys.exit(f"no progress for {RETRY_FOR} s; the next run continues from here")
         time.sleep(1)  # as a gateway's Retry-After asks
     print(*db.execute("select count(*) from users").fetchone(), "users")
+
+
+def main() -> None:
+    if sys.argv[1:] not in ([], ["--follow"]):
+        sys.exit(__doc__)
+    if not GATEWAYS or not all(url.lower().startswith(("http://", "https://")) for url in GATEWAYS):
+        sys.exit("each gateway's URL must begin with http:// or https://")
+    os.umask(0o077)  # the file has personal data; SQLite gives its journal the same mode
+    with closing(sqlite3.connect("users.db")) as db:
+        mirror(db, "--follow" in sys.argv)
 
 
 if __name__ == "__main__":

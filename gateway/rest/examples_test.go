@@ -102,7 +102,7 @@ type exampleClient struct {
 }
 
 var exampleClients = []exampleClient{{
-	name: "python", interpreter: "python3", quickstart: []string{"quickstart.py"},
+	name: "python", interpreter: "python3", quickstart: []string{"-W", "error", "quickstart.py"},
 	count: []string{"-c", `import tandem; print(len(list(tandem.Tandem().find())), "users")`},
 	untrustedIDs: []string{"-c", `import sys, tandem
 for id in sys.argv[1:]: assert not tandem.Tandem().get(id) and not tandem.Tandem().delete(id)`},
@@ -132,7 +132,7 @@ await client.patch('a', {name: 'n'}, condition).catch(error => console.log(error
 await client.delete('a', condition).catch(error => console.log(error.code));
 console.log((await client.batch([{op: 'delete', user: {id: 'a'}, if: condition}]))[0].problem.code);`},
 }, {
-	name: "mirror", interpreter: "python3", count: []string{"mirror.py"},
+	name: "mirror", interpreter: "python3", count: []string{"-W", "error", "mirror.py"},
 }}
 
 // The programs run in the virtual time of testdata/clocks, which passes only when they sleep or get tookHeader. Each of
