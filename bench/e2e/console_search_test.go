@@ -126,6 +126,8 @@ func checkFilters(b browser) {
 	b.says("warning", "in capitals")
 	b.says("source", "This query scans: no index can serve it")
 	b.shoot("table-warning")
+	b.find(`email="*@example.org"`)
+	b.says("warning", "ordinary characters")
 	b.find(`attributes."town, home":* AND name!="attributes.other"`)
 	b.says("list", `New "York" & Co`)
 	b.shows("#head [title*=other]", false)
@@ -163,6 +165,10 @@ func checkFilters(b browser) {
 	b.run(execute("document.querySelectorAll('#examples button').forEach(e => e.click())"),
 		chromedp.KeyEvent(kb.Enter))
 	b.says("page", "No users match")
+
+	b.find("group=7 OR group=8")
+	b.run(execute("document.querySelector('#examples button').click()"))
+	b.becomes("document.getElementById('filter').value.startsWith('(group=7 OR group=8) AND ')")
 
 	// The gateway counts an emoji as one character, and a browser as two.
 	b.find(`name="😀" AND plan="pro" AND group=7`)

@@ -40,9 +40,8 @@ export const request = (method, path, options) => send(method, 'api/user/' + pat
 // queryOf encodes the parameters that have a value.
 export const queryOf = parameters => '?' + new URLSearchParams(Object.entries(parameters).filter(([, value]) => value));
 
-// quote writes a text for a filter. It escapes what looks like a wildcard, or the gateway would refuse a filter that
-// nobody has typed.
-export const quote = value => JSON.stringify(value).replaceAll('*', '\\u002a').replaceAll('%', '\\u0025');
+// quote writes a text for a filter.
+export const quote = value => JSON.stringify(value);
 
 const maxAttempts = 3, maxLimit = 1000;
 

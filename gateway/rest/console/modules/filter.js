@@ -33,7 +33,8 @@ export const startFilter = find => {
   });
   $('examples').addEventListener('click', ({target}) => {
     if (!target.matches('button')) return;
-    box.value = [box.value.trim(), target.textContent].filter(Boolean).join(' AND ');
+    const typed = box.value.trim(), hasOr = /\bOR\b/.test(typed); // AND and OR mix only with parentheses
+    box.value = [hasOr ? `(${typed})` : typed, target.textContent].filter(Boolean).join(' AND ');
     $('examples').hidePopover();
     box.focus();
   });
