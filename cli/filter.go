@@ -61,7 +61,7 @@ func (flags searchFlags) Validate(parsed *kong.Context) error {
 }
 
 // showingWarnings returns a client that prints the gateway's warning about a query once, although every page has it.
-// A gateway from v0.11.0 on refuses such a query instead. Only one goroutine may use the client.
+// Only one goroutine may use the client.
 func showingWarnings(gateway httpapi.Client, log io.Writer) httpapi.Client {
 	shown := false
 

@@ -201,7 +201,7 @@ type selectionFlags struct {
 	Yes     bool       `help:"With --filter, do not ask." env:"-"`
 	DryRun  bool       `help:"With --filter, only show the number of matches and a sample." env:"-"`
 
-	TrustFilter bool `help:"With --filter, go on even if it seems to select users by accident." env:"-"`
+	TrustFilter bool `help:"Go on despite an unknown path or a doubtful filter." env:"-"`
 }
 
 // Validate is called by kong.
@@ -217,8 +217,8 @@ func (flags selectionFlags) Validate(parsed *kong.Context) error {
 		return errors.New("--if: expected a condition")
 	case byFilter && flags.IfMatch != "":
 		return errors.New("--if-match needs an id; --filter always skips the users that no longer match")
-	case !byFilter && (flags.Yes || flags.DryRun || flags.TrustFilter):
-		return errors.New("--yes, --dry-run and --trust-filter need --filter")
+	case !byFilter && (flags.Yes || flags.DryRun):
+		return errors.New("--yes and --dry-run need --filter")
 	}
 
 	if refuseRepeats(parsed, "if") != nil {
@@ -245,7 +245,7 @@ type updateFlags struct {
 	Group      *decimal   `help:"New group." placeholder:"N" env:"-"`
 	Attributes jsonObject `help:"JSON object to merge into the attributes. A key with the value null is removed." placeholder:"JSON" env:"-"`
 
-	Increment []amount  `help:"Add to a number, as in attributes.credits=-5. Repeatable." placeholder:"PATH=N" sep:"none" env:"-"`
+	Increment []amount  `help:"Add to a number, as in attributes.credits=-5. The update must make --filter false. Repeatable." placeholder:"PATH=N" sep:"none" env:"-"`
 	Add       []element `help:"Append to an array unless it has the value, as in attributes.roles=editor. The value is JSON, or else a text. Repeatable." placeholder:"PATH=VALUE" sep:"none" env:"-"`
 	Remove    []element `help:"Remove a value from an array. Repeatable." placeholder:"PATH=VALUE" sep:"none" env:"-"`
 }
@@ -290,8 +290,12 @@ func (flags updateFlags) Run(std command.Streams, parsed *kong.Context, user *us
 	if err != nil {
 		return err
 	}
+	write := bulkWrite{Op: bulkUpdate, User: change}
 	if flags.Filter != nil {
-		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: bulkUpdate, User: change})
+		return runBulk(std, user, flags.selectionFlags, write)
+	}
+	if err := checkOne(std, user, flags.selectionFlags, write); err != nil {
+		return err
 	}
 
 	private, err := privateKeysToList(gateway, user)
@@ -320,6 +324,9 @@ type deleteFlags struct{ selectionFlags }
 func (flags deleteFlags) Run(std command.Streams, user *userCommands, gateway httpapi.Client) error {
 	if flags.Filter != nil {
 		return runBulk(std, user, flags.selectionFlags, bulkWrite{Op: bulkDelete})
+	}
+	if err := checkOne(std, user, flags.selectionFlags, bulkWrite{Op: bulkDelete}); err != nil {
+		return err
 	}
 
 	gateway = httpapi.WithCondition(gateway, conditionOf(flags.selectionFlags))

@@ -18,61 +18,78 @@ import (
 	"tandem/shard"
 	"tandem/shard/attributes"
 	"tandem/shard/edit"
+	"tandem/shard/search"
 	"tandem/wire/api"
 )
 
 const sampleUsers = 10
 
-// bulkJob is what an update or delete by filter needs to find, check and show its matches.
+// bulkJob is what an update or a delete needs to find, check and show its users.
 type bulkJob struct {
 	write      bulkWrite
 	conditions []api.Condition   // of its filter
 	edits      []shard.Edit      // of its operations
-	columns    []api.Column      // of the sample
+	removed    []api.Column      // the arrays of --remove
+	columns    []api.Column      // what to read and show of each user
+	unseen     []jobPath         // no user that was read has these
 	check      filtercheck.Check // empty if the filter is trusted
-	private    []string          // set by saveMatches
+
+	// These are set by readSettings.
+	private []string
+	uniques []search.UniqueField
+	terms   []search.Term // of the whole filter, as a node tests them
+	matcher *search.Matcher
 }
 
-// expectedKeys returns the attributes of a filter that somebody should have, because the change does not introduce
-// them. If nobody has an excluded field, NOT selects everybody. If nobody has a required key, it selects nobody, as in
-// the repeat of a finished job.
-func expectedKeys(conditions []api.Condition, introduced string) (excluded, required []string) {
-	for _, c := range conditions {
-		if c.Keys == nil || filtercheck.ValuesAt(introduced, c.Keys, false) != nil {
-			continue
-		}
-		if c.Negated {
-			excluded = append(excluded, c.Name)
-		} else {
-			required = append(required, c.Keys[0])
-		}
-	}
-	slices.Sort(excluded)
-	slices.Sort(required)
-
-	return slices.Compact(excluded), slices.Compact(required)
+// jobPath is an attribute that a job tests, or from which it removes elements.
+type jobPath struct {
+	api.Column
+	isNegated bool
+	isSet     bool // it is tested, and the update gives it a value
 }
 
-// newFilterCheck returns the check for accidental matches of a job's filter. It first asks which of the attributes in
-// the filter nobody has, because those may be misspelt.
-func newFilterCheck(gateway httpapi.Client, job *bulkJob, log io.Writer) (filtercheck.Check, error) {
-	blank, _ := applyChange(api.User{}, job)
-	introduced := string(blank.Attributes)
-	excluded, required := expectedKeys(job.conditions, introduced)
-	for _, key := range required {
-		noteUnused(gateway, log, key)
-	}
-
-	var err error
-	findsAnybody := newFinder(gateway, log, &err)
-	unused := slices.DeleteFunc(excluded, func(field string) bool {
-		return findsAnybody(field + ":* OR " + field + "!=0") // != finds empty values
-	})
+// newJob prepares a write. An invalid filter has no conditions, and is left for the gateway to explain.
+func newJob(write bulkWrite) (*bulkJob, error) {
+	edits, err := editsOf(write.User)
 	if err != nil {
 		return nil, err
 	}
 
-	return filtercheck.New(job.conditions, unused, introduced), nil
+	job := &bulkJob{write: write, edits: edits, conditions: api.ConditionsOf(write.If),
+		removed: removedColumns(write.User)}
+	blank, _ := applyChange(api.User{}, job)
+	job.check = filtercheck.New(job.conditions, string(blank.Attributes))
+	for _, array := range job.removed {
+		job.unseen = append(job.unseen, jobPath{Column: array})
+	}
+	for _, c := range job.conditions {
+		if c.Keys != nil {
+			isSet := filtercheck.ValuesAt(string(blank.Attributes), c.Keys, true) != nil
+			job.unseen = append(job.unseen, jobPath{c.Column, c.Negated, isSet})
+		}
+	}
+
+	return job, nil
+}
+
+// readSettings asks which attributes are private, and in which fields a unique constraint ignores case.
+func readSettings(gateway httpapi.Client, job *bulkJob) error {
+	fields, err := httpapi.ReadUniqueFields(gateway)
+	if err != nil {
+		return err
+	}
+	var constraints []shard.Constraint
+	for _, field := range fields {
+		constraints = append(constraints, shard.Constraint{Field: field})
+	}
+	job.uniques = search.AppendUniqueFields(nil, constraints)
+
+	terms, _ := api.ParseCondition(&api.LastCondition{}, job.write.If, true)
+	job.terms = search.IgnoreCase(terms, job.uniques)
+	job.matcher = search.NewMatcher(&search.Query{Terms: job.terms})
+	job.private, err = httpapi.PrivateKeys(gateway)
+
+	return err
 }
 
 // newFinder returns a function that reports whether a filter matches any user. It asks only once about each filter,
@@ -97,13 +114,13 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 	s.Sample = []api.User{}
 	s.Total, err = httpapi.CountUsers(gateway, nil)
 	if err == nil {
-		job.private, err = httpapi.PrivateKeys(gateway)
+		err = readSettings(gateway, job)
 	}
 	if err != nil {
 		return s, err
 	}
 
-	gateway, query := matchQuery(gateway, job)
+	gateway, query := matchQuery(gateway, job, job.write.If)
 	lines := bufio.NewWriter(file)
 	display := progress.Start(log)
 	defer progress.Stop(display)
@@ -113,7 +130,8 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 
 	update := progress.Update{Phase: "matching", Unit: "users"}
 	progress.Set(display, update)
-	for page, failure := range bulk.Pages[api.User](context.Background(), gateway, query, "", bulk.MaxPageUsers, notes) {
+	reader := showingWarnings(gateway, notes)
+	for page, failure := range bulk.Pages[api.User](context.Background(), reader, query, "", bulk.MaxPageUsers, notes) {
 		if failure != nil {
 			return s, failure
 		}
@@ -124,8 +142,13 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 			}
 
 			s.Matched++
-			filtercheck.NoteKeys(job.check, &user)
+			notePaths(job, &user)
 			updated, isValid := applyChange(user, job)
+			if isValid {
+				if refusal := cmp.Or(checkRemovals(job, &updated), checkIncrement(job, &updated)); refusal != nil {
+					return s, refusal
+				}
+			}
 			if job.write.Op == bulkUpdate && isValid && api.SameUser(&user, &updated) {
 				s.Unchanged++
 				continue
@@ -162,10 +185,10 @@ func saveMatches(gateway httpapi.Client, job *bulkJob, file, log io.Writer) (s b
 	return s, err
 }
 
-// matchQuery returns the client and the query that read what a job needs of its matches.
-func matchQuery(gateway httpapi.Client, job *bulkJob) (httpapi.Client, url.Values) {
+// matchQuery returns the client and the query that read what a job needs of a filter's matches.
+func matchQuery(gateway httpapi.Client, job *bulkJob, filter string) (httpapi.Client, url.Values) {
 	// A gateway before v0.11.0 is strict only on request.
-	query := url.Values{"filter": {job.write.If}, "strict": {"true"}, "fields": {"id,name,email,group,meta"}}
+	query := url.Values{"filter": {filter}, "strict": {"true"}, "fields": {"id,name,email,group,meta"}}
 	for _, column := range job.columns {
 		if strings.HasPrefix(column.Name, "attributes") {
 			query.Set("fields", "id,name,email,group,meta,attributes")
@@ -179,11 +202,12 @@ func matchQuery(gateway httpapi.Client, job *bulkJob) (httpapi.Client, url.Value
 }
 
 // applyChange returns a user as an update would leave it, apart from its meta. isValid is false if the user has a value
-// of the wrong type for an operation, and so would be rejected.
+// of the wrong type for the update, and so would be rejected.
 func applyChange(user api.User, job *bulkJob) (_ api.User, isValid bool) {
 	change := job.write.User
-	edited, fault := edit.Apply(attributes.Merge(string(user.Attributes), string(change.Attributes)), job.edits)
-	if fault != nil {
+	merged := attributes.Merge(string(user.Attributes), string(change.Attributes))
+	edited, fault := edit.Apply(merged, job.edits, job.uniques...)
+	if cmp.Or(edit.CheckPatch(string(user.Attributes), string(change.Attributes)), fault) != nil {
 		return user, false
 	}
 

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json/v2"
@@ -51,15 +50,10 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 	matches := bufio.NewReader(io.NewSectionReader(file, 0, math.MaxInt64))
 	finished := make(chan matchBatch)
 	total, unsent := s.Remaining, s.Remaining
-	var unwritten bytes.Buffer // the ids of finished batches that remain, as in the file
 
 	// A filter can hold again, so it does not keep a delayed attempt from writing after the command has ended.
 	settler := bulk.NewSender(nil, 0, func(note string) { progress.Note(display, note) })
 	defer bulk.Settle(settler)
-
-	post := func(gateway httpapi.Client, lines []*bulk.Write) error {
-		return postMatches(gateway, lines, hasIncrement(write.User))
-	}
 
 	for inFlight := 0; ; inFlight-- {
 		for ; inFlight < bulkBatches && unsent > 0 && ctx.Err() == nil; inFlight++ {
@@ -71,7 +65,7 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 			go func() {
 				retrying, cancel := context.WithTimeout(ctx, bulkRetryWindow)
 				defer cancel()
-				via := bulk.NewSender(post, bulkRetryWindow, func(string) {})
+				via := bulk.NewSender(postMatches, bulkRetryWindow, func(string) {})
 				batch.err = bulk.Send(retrying, via, gateway, batch.writes)
 				batch.settlesAt = via.SettlesAt
 				finished <- batch
@@ -86,22 +80,12 @@ func writeMatches(ctx context.Context, gateway httpapi.Client, write bulkWrite, 
 		for i, id := range batch.ids {
 			line := batch.writes[i]
 			s = countMatch(s, id, line, display)
-			if line.State == bulk.Pending && !line.MaybeApplied {
-				fmt.Fprintln(&unwritten, id)
-			}
 			if line.MaybeApplied && batch.settlesAt.After(settler.SettlesAt) {
 				settler.SettlesAt = batch.settlesAt
 			}
 		}
 		if batch.err != nil {
 			stop(batch.err)
-		}
-	}
-
-	// Only this list lets somebody finish an increment.
-	if mayCountTwice(write, s) {
-		for ids := bufio.NewScanner(io.MultiReader(&unwritten, matches)); ids.Scan(); {
-			progress.Note(display, "remaining "+ids.Text()+": not written")
 		}
 	}
 
@@ -132,9 +116,9 @@ func readMatches(matches *bufio.Reader, write bulkWrite, n int64) (batch matchBa
 }
 
 // postMatches sends lines with an idempotency key, so that the counts are exact. A line that it leaves pending gets a
-// new key, and may then fail because of its own earlier attempt, so a doubt remains. An increment would count twice
-// instead, so with once, a doubt ends the command.
-func postMatches(gateway httpapi.Client, lines []*bulk.Write, once bool) (err error) {
+// new key, and may then fail because of its own earlier attempt, so a doubt remains. It cannot count twice: see
+// checkIncrement.
+func postMatches(gateway httpapi.Client, lines []*bulk.Write) (err error) {
 	writes := make([]httpapi.Write, len(lines))
 	for i, line := range lines {
 		writes[i] = httpapi.Write{Line: line.Body}
@@ -156,7 +140,7 @@ func postMatches(gateway httpapi.Client, lines []*bulk.Write, once bool) (err er
 			bulk.Reject(line, status, write.Err.Error())
 		default: // the other users would fare no better
 			err = write.Err
-			isFinal = isFinal || (once && line.MaybeApplied) || code == api.CodeRequestTooLarge
+			isFinal = isFinal || code == api.CodeRequestTooLarge
 		}
 	}
 	if isFinal {

@@ -50,7 +50,7 @@ var cliRows = map[string]row{
 		"shard/index", "wire/api"}},
 	"cli": {tool: true, imports: with(gatewayBase, "wire/api", "client/httpapi", "cli/userfile/...", "cli/moment",
 		"cli/backup", "cli/backup/directory", "cli/backup/manifest", "cli/progress",
-		"shard/attributes", "shard/edit", "gateway/command", "internal/kafka", "cli/sink", "cli/dev",
+		"shard/attributes", "shard/edit", "shard/search", "gateway/command", "internal/kafka", "cli/sink", "cli/dev",
 		"internal/ndjson", "internal/scratch", "internal/shell", "cli/internal/...")},
 	// The gateway links this one.
 	"gateway/command": {tool: true, imports: []string{"gateway/aggregator", "client/httpapi", "wire/api", "internal/proc"}},

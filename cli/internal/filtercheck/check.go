@@ -1,5 +1,5 @@
-// Package filtercheck finds users that a valid filter selects by accident. A filter's text cannot show that a stored
-// value has another type, or that a key is misspelt, so it looks at the matches.
+// Package filtercheck finds users that a valid filter selects or misses by accident. A filter's text cannot show that a
+// stored value has another type or spelling, so it looks at the users.
 package filtercheck
 
 import (
@@ -23,18 +23,18 @@ type condition struct {
 	operands []search.Term // of all conditions that test the same field in the same way
 	excluded []string      // the operands that those conditions rule out
 	written  []string      // what an update sets the field to
-	unused   bool          // no user is known to have its key
 	doubt    Doubt         // the first user that it has selected by accident
 }
 
-// Doubt is a user that was probably not meant. The reason quotes no stored value, which may be private.
+// Doubt is a likely mistake, with the user that it selects, if any. The reason quotes no stored value, which may be
+// private.
 type Doubt struct {
-	User   api.User `json:"user"`
+	User   api.User `json:"user,omitzero"`
 	Reason string   `json:"reason"`
 }
 
-// New starts a check. unused names the fields in which a query has found no value, and patch is an update's attributes.
-func New(conditions []api.Condition, unused []string, patch string) (check Check) {
+// New starts a check. patch is an update's attributes.
+func New(conditions []api.Condition, patch string) (check Check) {
 	for _, c := range conditions {
 		terms := slices.Clone(c.Terms)
 		for i := range terms {
@@ -43,7 +43,7 @@ func New(conditions []api.Condition, unused []string, patch string) (check Check
 		}
 
 		next := condition{Condition: c, matcher: search.NewMatcher(&search.Query{Terms: terms}),
-			unused: slices.Contains(unused, c.Name), written: ValuesAt(patch, c.Keys, true)}
+			written: ValuesAt(patch, c.Keys, true)}
 		for _, other := range conditions {
 			if slices.Equal(other.Keys, c.Keys) && familyOf(other.Terms[0]) == familyOf(c.Terms[0]) {
 				next.operands = append(next.operands, other.Terms...)
@@ -67,22 +67,19 @@ func excludedBy(c api.Condition) (values []string) {
 	return values
 }
 
-// NoteKeys must see every match, because no query finds a key whose value is null.
-func NoteKeys(check Check, user *api.User) {
-	for i, c := range check {
-		if c.unused && len(ValuesAt(string(user.Attributes), c.Keys, true)) > 0 {
-			check[i].unused, check[i].doubt = false, Doubt{}
-		}
-	}
+// RecordOf returns a user that was read with its meta, for search.Matches.
+func RecordOf(user *api.User) *shard.Record {
+	record := api.RecordOf(user)
+	record.Created, _ = api.ParseTime(user.Meta.Created) // a gateway has written both
+	record.Updated, _ = api.ParseTime(user.Meta.Updated)
+
+	return record
 }
 
 // Inspect records a doubt about a match, unless the filter also selects it with every doubtful condition against it.
 // findsAnybody asks the cluster about another filter. That can take a scan, so it is called only to settle a doubt.
 func Inspect(check Check, user *api.User, findsAnybody func(filter string) bool) {
-	record := api.RecordOf(user)
-	record.Created, _ = api.ParseTime(user.Meta.Created) // a gateway has written both
-	record.Updated, _ = api.ParseTime(user.Meta.Updated)
-
+	record := RecordOf(user)
 	holds, reasons := make([]bool, len(check)), make([]string, len(check))
 	for i, c := range check {
 		holds[i] = search.Matches(c.matcher, record)
@@ -91,6 +88,20 @@ func Inspect(check Check, user *api.User, findsAnybody func(filter string) bool)
 		}
 	}
 
+	// Single conditions cannot show that a filter tests one element of an array. Then they may reject a match.
+	if !selects(check, holds, make([]string, len(check))) || selects(check, holds, reasons) {
+		return
+	}
+
+	for i, reason := range reasons {
+		if reason != "" && check[i].doubt.Reason == "" {
+			check[i].doubt = Doubt{*user, reason}
+		}
+	}
+}
+
+// selects follows the conditions, and reverses the result of each that there is a reason to doubt.
+func selects(check Check, holds []bool, reasons []string) bool {
 	at := 0
 	for 0 <= at && at < len(check) {
 		if isDoubtful := reasons[at] != ""; holds[at] != isDoubtful {
@@ -100,11 +111,7 @@ func Inspect(check Check, user *api.User, findsAnybody func(filter string) bool)
 		}
 	}
 
-	for i, reason := range reasons {
-		if at < 0 && reason != "" && check[i].doubt.Reason == "" {
-			check[i].doubt = Doubt{*user, reason}
-		}
-	}
+	return at >= 0
 }
 
 // Result returns a doubt, or nil, once all matches have been inspected.
@@ -130,10 +137,7 @@ func doubtCondition(c *condition, user *shard.Record) (reason string) {
 			return fmt.Sprintf("a bare address also finds those that contain it; write email=%s", term.Value)
 		}
 	}
-	if c.unused {
-		return fmt.Sprintf("no user has the attribute %q; check its spelling and case", strings.Join(c.Keys, "."))
-	}
-	if c.Keys == nil || term.Value == "" || seeksOtherTypes(c) {
+	if c.Keys == nil || term.Value == "" || familyOf(term) == search.Measure || seeksOtherTypes(c) {
 		return ""
 	}
 

@@ -17,8 +17,7 @@ func familyOf(term search.Term) search.Family { return search.OperatorOf(term.Op
 
 // These match JSON.
 var (
-	date         = regexp.MustCompile(`^"\d{4}-\d\d-\d\d`)
-	sortsAsDate  = regexp.MustCompile(`^"(\d{4}-\d\d-\d\d|(19|20)\d\d(-\d\d)?")`)
+	period       = regexp.MustCompile(`^"(19|20)\d\d(-\d\d)?"`)
 	yearLastDate = regexp.MustCompile(`^"\d\d?[-/.]\d\d?[-/.](19|20)\d\d\b`)
 )
 
@@ -37,18 +36,20 @@ func mismatch(stored string, term search.Term) string {
 	a, errA := strconv.ParseFloat(strings.Trim(stored, `"`), 64)
 	b, errB := strconv.ParseFloat(strings.Trim(term.Value, `"`), 64)
 	areNumerals := errA == nil && errB == nil
-	expectsDate := date.MatchString(term.Value) || (ordersTexts && !areNumerals && sortsAsDate.MatchString(term.Value))
+	isPeriod := ordersTexts && !areNumerals && period.MatchString(term.Value)
+	expectsTime := isPeriod || (isTime(term.Value) && familyOf(term) != search.Function)
+	fitsPeriod := isPeriod && period.MatchString(stored)
 	mixesUnits := isUnixTime(min(a, b)) && isUnixTime(max(a, b)/1000)
 
 	switch {
 	case mixesUnits && familyOf(term) == search.Ordering && !ordersTexts:
 		return "and " + term.Value + " look like times in different units, seconds and milliseconds"
-	case expectsDate && !sortsAsDate.MatchString(stored):
-		return "is not a date in the form of " + term.Value
+	case expectsTime && !isTime(stored) && !fitsPeriod:
+		return "is not a time, but " + term.Value + " is"
 	case !ordersTexts:
 		return ""
-	case date.MatchString(stored) && !expectsDate:
-		return "is a date in the form YYYY-MM-DD, but " + term.Value + " is not"
+	case isTime(stored) && !expectsTime:
+		return "is a time, but " + term.Value + " is not"
 	case yearLastDate.MatchString(stored):
 		return "is a date that ends with its year, but texts are compared letter by letter"
 	case areNumerals && a != b && cmp.Compare(a, b) != cmp.Compare(stored, term.Value):
@@ -57,6 +58,8 @@ func mismatch(stored string, term search.Term) string {
 
 	return ""
 }
+
+func isTime(value string) bool { return search.IsTime(strings.Trim(value, `"`)) }
 
 // isUnixTime accepts only the years 2008 to 2039, so that few amounts pass for times.
 func isUnixTime(seconds float64) bool {
