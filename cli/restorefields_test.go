@@ -82,7 +82,8 @@ func TestUndoOfFieldsBesideAnApplication(t *testing.T) {
 	}{
 		"a text":         {then: `"a"`, now: `"50%*"`, writes: always, want: `"a"`},
 		"a large number": {then: `[1,null]`, now: `12345678901234567890123`, writes: always, want: `[1,null]`},
-		"an empty value": {then: `{"a":1}`, now: `[]`, writes: always, want: `{"a":1}`},
+		"an empty value": {then: `{"a":1}`, now: `""`, writes: always, want: `{"a":1}`},
+		"a lost object":  {then: `{"a":1}`, now: `[]`, writes: 5, want: `{"a":1}`},
 		"a null":         {then: `1`, now: `null`, writes: always, want: `1`},
 		"an object":      {then: `{"a":1,"b":2}`, now: `{"a":0,"c":3}`, writes: always, want: `{"a":1,"b":2}`},
 		"an array":       {then: `[1]`, now: `[2]`, writes: 5, want: `[1]`},

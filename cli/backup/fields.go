@@ -9,6 +9,7 @@ import (
 
 	"tandem/shard"
 	"tandem/shard/attributes"
+	"tandem/shard/edit"
 	"tandem/wire/api"
 )
 
@@ -96,7 +97,8 @@ func Patch(p Pair, current *api.User) (update []byte, filter string, ok bool) {
 			condition := conditionOf(at)
 			member := `{"":` + at.wanted + `}`
 			losesNulls := at.wanted != "" && attributes.Merge("", member) != member
-			if condition == "" || losesNulls {
+			isRefused := isObject(at.wanted) && edit.CheckPatch(`{"":`+cmp.Or(at.now, "null")+`}`, member) != nil
+			if condition == "" || losesNulls || isRefused {
 				return nil, "", false
 			}
 			conditions = append(conditions, condition)
