@@ -130,6 +130,10 @@ func newRequest(ctx context.Context, baseURL string, op workload.Operation, matc
 	case workload.OpUpdate:
 		method = http.MethodPut
 		content = updateOf(op)
+		if op.Change.Credits != 0 { // a PUT may not increment
+			method = http.MethodPatch
+			path += op.User.ID
+		}
 	case workload.OpDelete:
 		method = http.MethodDelete
 		path += op.User.ID

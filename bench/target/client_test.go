@@ -113,3 +113,11 @@ func TestImplausibleNodesTouchedIsIgnored(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIncrementIsSentWithPatch(t *testing.T) {
+	op := workload.Operation{Kind: workload.OpUpdate, User: workload.User{ID: "a"}, Change: workload.Change{Credits: 1}}
+	r, err := newRequest(t.Context(), "http://gateway.test", op, "", 1)
+	if err != nil || r.Method != http.MethodPatch || r.URL.Path != "/api/user/a" {
+		t.Errorf("got %+v, %v", r, err)
+	}
+}

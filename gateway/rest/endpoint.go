@@ -67,7 +67,7 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		}
 
 		// Check the request. The first problem is the response.
-		stamp, invalid := readStamp(service, c, startClock)
+		stamp, invalid := readStamp(service, c, r.Header[api.StampHeader], startClock)
 		if invalid == nil && e.hasResource && !e.readsBody {
 			invalid = stampProblem(c)
 		}
@@ -108,6 +108,9 @@ func newEndpoint(service *Service, operation string, h handler, parameters []str
 		}
 		if e.spansShards && resp.timing == nil { // for single users, the router provides the timing
 			resp.timing = timingIfSlow(service, c)
+		}
+		if resp.code == api.CodeStaleStamp && stamp == "" { // the write needs a stamp that it has not asked for
+			stamp, _ = readStamp(service, c, []string{api.NoStamp}, host.Clock())
 		}
 		resp.stamp = stamp
 		resp.private = c.private

@@ -3,6 +3,7 @@ package rest
 import (
 	"crypto/sha256"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -58,9 +59,30 @@ func idempotentRequestID(userID, key string) (id shard.RequestID) {
 	return id
 }
 
+// repeatProblem rejects an increment that looks safe to repeat, but would count twice. Any proxy may repeat a PUT (RFC
+// 9110, section 9.2.2), and a key without a stamp protects only the repeats that arrive before the nodes forget it.
+func repeatProblem(c *call, key string, edits []shard.Edit, ifMatch api.TagList) *response {
+	increments := slices.ContainsFunc(edits, func(e shard.Edit) bool { return e.Op == shard.Increment })
+	namesVersion := ifMatch.Kind == shard.OneOf // which never returns
+	hasStamp := c.expires != 0
+
+	switch {
+	case !increments, namesVersion, key != "" && hasStamp:
+		return nil
+	case key != "":
+		return newProblem(api.CodeStaleStamp, "this attempt was not executed: an Idempotency-Key alone would let a late "+
+			"retry increment again; add this response's header Tandem-Stamp, and keep both for every retry")
+	case c.req.Method == http.MethodPut:
+		return newProblem(api.CodeInvalidField, "a PUT may be repeated on its way, so its increment could count twice",
+			api.FieldError{Field: "increment", Detail: "use PATCH, or add If-Match with the user's ETag, or both " +
+				"Idempotency-Key and Tandem-Stamp"})
+	}
+	return nil
+}
+
 // applyBatchKey gives a batch's lines the request ids for its Idempotency-Key, or rejects the batch. Nodes do not
 // remember a line that they rejected, so a retry could apply it after a later line of the same user.
-func applyBatchKey(key string, lines []batchLine) *response {
+func applyBatchKey(c *call, key string, lines []batchLine) *response {
 	seen := make(map[string]bool, len(lines))
 	for i := range lines {
 		line := &lines[i]
@@ -71,6 +93,9 @@ func applyBatchKey(key string, lines []batchLine) *response {
 		if line.hasRandomID || seen[id] {
 			return newProblem(api.CodeInvalidParameter,
 				"Idempotency-Key: expected a different id in each line of the batch; no line was applied")
+		}
+		if rejection := repeatProblem(c, key, line.edits, line.conditions.IfMatch); rejection != nil {
+			return rejection
 		}
 		seen[id] = true
 		line.request = idempotentRequestID(id, key)

@@ -13,10 +13,9 @@ import (
 // recent stamp, and few responses need to carry one.
 const renewAfter = int64(500 * time.Millisecond)
 
-// readStamp sets c.expires and c.expiry from the request's stamp, if it has one (rule R83). It returns the stamp for
-// the response.
-func readStamp(service *Service, c *call, now int64) (fresh string, invalid *response) {
-	values := c.req.Header[api.StampHeader]
+// readStamp sets c.expires and c.expiry from the values of a request's stamp header, if it has any (rule R83). It
+// returns the stamp for the response.
+func readStamp(service *Service, c *call, values []string, now int64) (fresh string, invalid *response) {
 	if values == nil {
 		return "", nil
 	}

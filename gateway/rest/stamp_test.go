@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -107,4 +108,37 @@ func TestABatchWithAKeyIsAppliedOnce(t *testing.T) {
 	if first, again := post(200, "a", "b"), post(200, "b"); !slices.Equal(first[1:], again) {
 		t.Errorf("got %q, and then %q", first, again)
 	}
+}
+
+func TestAnIncrementThatInvitesARepeatMustSurviveIt(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+	r.Must(201, "POST", "/api/user", withAttributes("a", `{"n":0}`))
+	const user, path, batch, key = `{"id":"a","increment":{"attributes.n":1}}`, "/api/user/a", "/api/user/batch", "Idempotency-Key"
+
+	for _, url := range []string{"/api/user", "/api/user/", path, where("a", "attributes.n=0")} {
+		for _, headers := range [][]string{nil, {"If-Match", "*"}, {"If-None-Match", `"1-1"`}, {api.StampHeader, foreignStamp(r, 0)}} {
+			if got := r.Must(422, "PUT", url, user, headers...).Body; !strings.Contains(got, "PATCH") {
+				t.Errorf("%s with %q: got %s, want advice to use PATCH", url, headers, got)
+			}
+		}
+	}
+	r.mustHave("a", `{"n":0}`)
+
+	lines := lineOf("create", put("b")) + "\n" + lineOf("update", user)
+	for _, w := range [][3]string{{"PUT", path, user}, {"PATCH", path, user}, {"POST", batch, lines}} {
+		stamp := r.Must(428, w[0], w[1], w[2], key, w[0], "If-Match", "*").Header.Get(api.StampHeader)
+		r.Must(404, "GET", "/api/user/b", "")
+		for range 2 {
+			r.Must(200, w[0], w[1], w[2], key, w[0], api.StampHeader, stamp)
+		}
+	}
+	r.mustHave("a", `{"n":3}`)
+
+	etag := func() string { return r.Must(200, "GET", path, "").Header.Get("ETag") }
+	r.Must(200, "PUT", path, user, "If-Match", etag())
+	r.Must(200, "PATCH", path, user, "If-Match", etag(), key, "1")
+	r.Must(200, "POST", batch, fmt.Sprintf(`{"op":"update","user":%s,"if_match":%q}`, user, etag()), key, "2")
+	r.Must(200, "PUT", path, `{"add":{"attributes.l":[1]},"remove":{"attributes.l":[2]},"increment":{}}`, key, "3")
+	r.mustHave("a", `{"n":6,"l":[1]}`)
 }
