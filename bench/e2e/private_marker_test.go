@@ -116,6 +116,9 @@ var pryingQueries = map[string][]string{
 	"order_by":   {"order_by=attributes.pin&limit=1", "order_by=name&limit=1"},
 }
 
+// neededQueries begin each query of the routes that return no user without them.
+var neededQueries = map[string]string{"/api/user/changes": "follow=false&"}
+
 // describedProbes returns the example of each operation in the OpenAPI description, alone and with each prying query.
 func describedProbes(c *testCluster) (probes []probe) {
 	var description struct {
@@ -155,7 +158,7 @@ func describedProbes(c *testCluster) (probes []probe) {
 				}
 			}
 			for _, query := range queries {
-				probes = append(probes, probe{p.method, p.path + "?" + query, p.mediaType, p.body})
+				probes = append(probes, probe{p.method, p.path + "?" + neededQueries[path] + query, p.mediaType, p.body})
 			}
 		}
 	}
@@ -312,7 +315,7 @@ func checkPrivateJWTs(c *testCluster, address string, signer ed25519.PrivateKey)
 		succeed(c.t, err)
 
 		for _, p := range []probe{{method: "GET", path: markedPath + "?include=private"},
-			{method: "GET", path: "/api/user/changes?include=private"},
+			{method: "GET", path: "/api/user/changes?follow=false&include=private"},
 			{"PATCH", markedPath, "application/json", `{"attributes":{"pin":"` + marker + `"}}`}} {
 			status, text := p.send(c, address, token)
 			if status != want || strings.Contains(text, marker) != (want == 200 && p.method == "GET") {

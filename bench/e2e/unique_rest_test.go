@@ -93,7 +93,7 @@ func TestUniqueValuesOverREST(t *testing.T) {
 	// Reservations are no users.
 	users := len(winners) + 1
 	list := c.eventually(200, "GET", "/api/user?limit=1000", "").body
-	copied := c.eventually(200, "GET", "/api/user/changes", "").body
+	copied := c.eventually(200, "GET", "/api/user/changes?follow=false", "").body
 	written := c.eventually(200, "GET", "/api/user/changes?since=oldest", "").body
 	got := []int{int(c.count()), strings.Count(list, `"id"`), strings.Count(copied, `"id"`), strings.Count(written, `"id"`)}
 	if want := []int{users, users, users, len(winners) + 6}; !slices.Equal(got, want) {

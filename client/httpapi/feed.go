@@ -97,14 +97,11 @@ type connection struct {
 
 // feedURL returns the path and query of a request for the feed.
 func feedURL(c Client, q FeedQuery) string {
-	query := url.Values{}
+	query := url.Values{"follow": {strconv.FormatBool(q.Follow)}} // a gateway requires some parameter of the feed
 	for name, value := range map[string]string{"since": q.Since, "partition": q.Partition, "on_gap": q.OnGap} {
 		if value != "" {
 			query.Set(name, value)
 		}
-	}
-	if q.Follow {
-		query.Set("follow", "true")
 	}
 	if c.private {
 		query.Set("include", "private")

@@ -91,8 +91,8 @@ func TestAttributesComeBackAsTheyWereSent(t *testing.T) {
 		r.mustLine(201, lineOf("create", withAttributes("b"+id, c.sent)))
 		r.mustHave("b"+id, c.want)
 
-		for _, path := range []string{"/api/user", "/api/user?id=" + id, api.FeedPath} {
-			if path == api.FeedPath {
+		for _, path := range []string{"/api/user", "/api/user?id=" + id, api.FeedPath + "?follow=false"} {
+			if strings.HasPrefix(path, api.FeedPath) {
 				c.want = strings.ReplaceAll(c.want, "\u2028", `\u2028`)
 			}
 			if got := r.Must(200, "GET", path, "").Body; !strings.Contains(got, withAttributes(id, c.want)) {

@@ -27,7 +27,7 @@ import (
 // readFeed returns the lines of a feed that ends.
 func (r *rig) readFeed(query string) (lines []api.FeedLine) {
 	r.T.Helper()
-	for text := range strings.Lines(r.Must(200, "GET", api.FeedPath+"?"+query, "").Body) {
+	for text := range strings.Lines(r.Must(200, "GET", api.FeedPath+"?follow=false&"+query, "").Body) {
 		line, err := api.DecodeFeedLine([]byte(text))
 		if err != nil {
 			r.T.Fatal(err)
@@ -238,7 +238,7 @@ func TestFeedAfterAPlainRequest(t *testing.T) {
 		_ = conn.SetDeadline(time.Now().Add(fake.MaxWait))
 
 		in := bufio.NewReader(conn)
-		for _, step := range [][2]string{{"/api/user/changes2", "not found"}, {path, `"caught_up":true`}, {countPath, "count"}} {
+		for _, step := range [][2]string{{"/api/user/changes2", "not found"}, {path + "?follow=false", `"caught_up":true`}, {countPath, "count"}} {
 			fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\n\r\n", step[0])
 			response, err := http.ReadResponse(in, nil)
 			if err != nil {
@@ -306,7 +306,7 @@ func TestFeedsAreLimitedAndEndAtShutdown(t *testing.T) {
 	for range sharedFeeds - 2 {
 		r.followFeed("since=now&partition=0/24")
 	}
-	r.Must(503, "GET", api.FeedPath, "")
+	r.Must(503, "GET", api.FeedPath+"?follow=false", "")
 	r.Must(200, "GET", "/api/user?limit=1", "")
 
 	close(r.service.Draining)
@@ -363,7 +363,7 @@ func TestNoTextSplitsALine(t *testing.T) {
 	r.Must(200, "PATCH", "/api/user/b", `{"name":"`+separators+`"}`)
 
 	results := r.Must(200, "POST", "/api/user/batch", `{"op":"update","user":`+attributes+"}", "Content-Type", api.NDJSON)
-	for _, body := range []string{results.Body, r.Must(200, "GET", api.FeedPath, "").Body} {
+	for _, body := range []string{results.Body, r.Must(200, "GET", api.FeedPath+"?follow=false", "").Body} {
 		if strings.ContainsAny(body, separators) || !strings.Contains(body, escaped) {
 			t.Errorf("got %q, want the separators escaped", body)
 		}

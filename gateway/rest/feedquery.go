@@ -20,6 +20,10 @@ var feedParameters = []string{"since", "follow", "partition", "on_gap", "include
 func parseFeedQuery(query url.Values, set *router.ViewSet) (token feed.Token, o feed.Options, bad []api.FieldError) {
 	o = feed.Options{PageUsers: feed.MaxPageUsers, Follow: query.Get("follow") == "true",
 		CopyOnGap: query.Get("on_gap") == "copy"}
+	if couldReadOneUser(query) {
+		bad = append(bad, api.FieldError{Field: "id", Detail: `"changes" is reserved; to read the change feed, add a ` +
+			"parameter such as follow=false"})
+	}
 	if query.Has("follow") && !o.Follow && query.Get("follow") != "false" {
 		bad = append(bad, api.FieldError{Field: "follow", Detail: "expected true or false"})
 	}

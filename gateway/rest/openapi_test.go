@@ -137,6 +137,9 @@ func TestTheExamplesRun(t *testing.T) {
 			}
 			asked := strings.NewReplacer("{id}", "13AE742", "modules/{file}", "modules/api.js",
 				"{file}", "swagger-ui.css").Replace(path)
+			if path == api.FeedPath {
+				asked += "?follow=false"
+			}
 			if path == eventsPath { // its body is endless; TestStatusEvents reads it
 				r.Must(200, "HEAD", asked, "")
 			} else if len(operation.RequestBody.Content) == 0 {

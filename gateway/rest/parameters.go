@@ -46,6 +46,17 @@ func parseQuery(raw string, known []string) (values url.Values, bad []api.FieldE
 	return values, bad, nil
 }
 
+// couldReadOneUser reports whether a read by id could have sent a query. An id that a visitor has typed can lead to the
+// path of the list or the feed, which must not answer such a request with everybody.
+func couldReadOneUser(query url.Values) bool {
+	for name := range query {
+		if !slices.Contains(userParameters, name) {
+			return false
+		}
+	}
+	return true
+}
+
 // parseStrict reports whether a write accepts a doubtful filter, as a query with strict=false does.
 func parseStrict(query url.Values) (lenient bool, bad []api.FieldError) {
 	lenient = query.Get("strict") == "false"

@@ -82,7 +82,7 @@ func TestPathsAreNotNormalized(t *testing.T) {
 	r.Must(201, "POST", "/api/user/", strings.Replace(ada, "13AE742", "A", 1))
 	for path, status := range map[string]int{
 		"/api/user/A": 200, "/api/user/%41": 200, "/%61pi/user/A/": 200, "/api/user/%43ount": 404, "/api/user/%63ount": 200,
-		"/api/user/%63hanges": 200, "/api/user/.": 422, "/api/user/..": 422, "/api/user/%2e": 422, "/api/user/%2E%2e": 422,
+		"/api/user/%63hanges?follow=false": 200, "/api/user/.": 422, "/api/user/..": 422, "/api/user/%2e": 422, "/api/user/%2E%2e": 422,
 		"/api/user/../": 422, "/api/user/A%00": 422, "/api/user/A%25": 422,
 		"//api/user/A": 404, "/api//user/A": 404, "/api/user//A": 404, "/api/user/A//": 404, "/api/./user/A": 404,
 		"/api/user/../user/A": 404, "/api/x/../user/A": 404,
