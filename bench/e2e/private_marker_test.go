@@ -117,7 +117,7 @@ var pryingQueries = map[string][]string{
 }
 
 // neededQueries begin each query of the routes that return no user without them.
-var neededQueries = map[string]string{"/api/user/changes": "follow=false&"}
+var neededQueries = map[string]string{"/api/user/changes": "follow=false&", "/api/users-by-id": "id=" + markedID + "&"}
 
 // describedProbes returns the example of each operation in the OpenAPI description, alone and with each prying query.
 func describedProbes(c *testCluster) (probes []probe) {

@@ -117,9 +117,9 @@ func decompress(body string) (string, error) {
 	return string(text), err
 }
 
-// trimSlash returns a URL's path, without the trailing slash that paths under /api/user/ may have.
+// trimSlash returns a URL's path, without the trailing slash that paths under /api/ may have.
 func trimSlash(u *url.URL) string {
-	if strings.HasPrefix(u.Path, "/api/user/") {
+	if strings.HasPrefix(u.Path, "/api/") {
 		return strings.TrimSuffix(u.Path, "/")
 	}
 	return u.Path

@@ -137,6 +137,7 @@ var minRoles = map[string]string{
 	"PUT /admin/unique/{field}": "admin", "DELETE /admin/unique/{field}": "admin",
 	"GET /admin/private": "read", "PUT /admin/private/{key}": "admin", "DELETE /admin/private/{key}": "admin",
 	"GET /admin/erasures": "read", "PUT /admin/erasures/{id}": "admin", "DELETE /admin/nodes/{name}": "admin",
+	"GET /api/users-by-id":            "read",
 	"POST /admin/init":                "admin",
 	"POST /admin/one-disk":            "admin",
 	"DELETE /admin/token-requirement": "admin", "GET /session.json": "monitor", "GET /anything": "admin", "POST /": "admin", "DELETE /status": "admin", "POST /metrics": "admin",

@@ -219,23 +219,27 @@ func TestUsersByTheirIDs(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
 	r.store.Fill(200)
-	query := "/api/user?id=u7&id=nobody&id=u3&id=u7"
-	got := r.Must(200, "GET", query, "")
-	users := []struct{ ID string }{}
-	if err := json.Unmarshal([]byte(got.Body), &users); err != nil || fmt.Sprint(users) != "[{u7} {u3} {u7}]" {
-		t.Errorf("%v %s", err, got.Body)
+	many := strings.Repeat("&id=u1", api.MaxIDs)[1:]
+	for _, path := range []string{idsPath, idsPath + "/", usersPath, usersPath + "/"} {
+		got := r.Must(200, "GET", path+"?id=u7&id=nobody&id=u3&id=u7", "")
+		users := []struct{ ID string }{}
+		if err := json.Unmarshal([]byte(got.Body), &users); err != nil || fmt.Sprint(users) != "[{u7} {u3} {u7}]" {
+			t.Errorf("%s: %v %s", path, err, got.Body)
+		}
+		if got := r.Must(200, "GET", path+"?"+many, ""); strings.Count(got.Body, `"u1"`) != api.MaxIDs {
+			t.Errorf("%s: %s", path, got.Body)
+		}
+		for query, want := range map[string][]string{many + "&id=u2": {"id"}, "id=a%20b&id=count": {"id", "id"}, "id=": {"id"},
+			"id=a&limit=1": {"limit"}, "id=a&x=1": {"x"}} {
+			if fields := gatewaytest.CheckProblem(t, r.Must(400, "GET", path+"?"+query, "")); !slices.Equal(fields, want) {
+				t.Errorf("%s?%s names %q", path, query, fields)
+			}
+		}
 	}
-	if got := r.Must(200, "GET", "/api/user/?id=nobody", ""); got.Body != "[]\n" {
-		t.Errorf("%s", got.Body)
-	}
-	many := strings.Repeat("&id=u1", api.MaxIDs)
-	if got := r.Must(200, "GET", "/api/user?"+many[1:], ""); strings.Count(got.Body, `"u1"`) != api.MaxIDs {
-		t.Errorf("%s", got.Body)
-	}
-	for query, want := range map[string][]string{many[1:] + "&id=u2": {"id"}, "id=a%20b&id=count": {"id", "id"}, "id=": {"id"},
-		"id=a&limit=1&offset=0": {"offset", "limit"}, "id=a&x=1": {"x"}} {
-		if fields := gatewaytest.CheckProblem(t, r.Must(http.StatusBadRequest, "GET", "/api/user?"+query, "")); !slices.Equal(fields, want) {
-			t.Errorf("%s names %q", query, fields)
+
+	for _, rest := range []string{"", "/", "?include=private", "?id=nobody"} {
+		if got := r.Must(200, "GET", idsPath+rest, "").Body; got != "[]\n" {
+			t.Errorf("%s: got %s, want nobody", rest, got)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"net/url"
 
 	"tandem/gateway/admission"
 	"tandem/router"
@@ -36,11 +37,11 @@ func getUser(service *Service, c *call) response {
 	return outcomeResponse(c.pathID, op, http.StatusOK, includeOf(service, c.include), c.body[:0])
 }
 
-// getUsers handles GET /api/user?id=…. It reads each user independently, and returns those that exist in the order of
+// getUsers handles GET /api/users-by-id. It reads each user independently, and returns those that exist in the order of
 // the query.
 func getUsers(service *Service, c *call) response {
 	ids := c.query["id"]
-	if invalid := parameterProblem(checkIDQuery(c, ids)); invalid != nil {
+	if invalid := parameterProblem(append(c.badParams, checkIDs(ids)...)); invalid != nil {
 		return *invalid
 	}
 
@@ -87,15 +88,19 @@ func getUsers(service *Service, c *call) response {
 // plainListParameters select the users of a list that is no search.
 var plainListParameters = api.ParameterNames(api.Paging, api.IndexedValue)
 
-// checkIDQuery returns all invalid parameters of a query that selects users by id.
-func checkIDQuery(c *call, ids []string) []api.FieldError {
-	bad := c.badParams
-	for _, name := range append(api.SearchParametersIn(c.query), plainListParameters...) {
-		if c.query.Has(name) {
+// conflictsWithID returns the parameters of a list that cannot be combined with id.
+func conflictsWithID(query url.Values) (bad []api.FieldError) {
+	for _, name := range append(api.SearchParametersIn(query), plainListParameters...) {
+		if query.Has(name) {
 			bad = append(bad, api.FieldError{Field: name, Detail: "id and " + name + " are mutually exclusive"})
 		}
 	}
 
+	return bad
+}
+
+// checkIDs returns what is wrong with the ids of a read.
+func checkIDs(ids []string) (bad []api.FieldError) {
 	if len(ids) > api.MaxIDs {
 		detail := fmt.Sprintf("expected at most %d ids, found %d", api.MaxIDs, len(ids))
 		bad = append(bad, api.FieldError{Field: "id", Detail: detail})

@@ -117,8 +117,8 @@ func checkForGenerators(t *testing.T, path string, value any) {
 		t.Errorf("%s: many clients encode an object in a query wrongly", path)
 	case strings.HasSuffix(path, "FeedLine properties op") && v["enum"] != nil:
 		t.Errorf("%s: Python throws on a value that a later release adds to an enum", path)
-	case v["in"] == "query" && v["name"] == "id" && schema["minItems"] == nil:
-		t.Errorf("%s: without minItems, an empty list of ids lists everybody", path)
+	case v["in"] == "query" && v["name"] == "id" && !strings.Contains(path, idsPath):
+		t.Errorf("%s: clients send nothing for an empty list of ids, which lists everybody", path)
 	}
 }
 

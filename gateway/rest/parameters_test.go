@@ -58,7 +58,8 @@ func TestOpenAPIHasTheParametersOfListsAndCounts(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for route, accepted := range map[string][]string{"/api/user": listParameters, "/api/user/count": countParameters} {
+	accepted := api.ParameterNames()
+	for _, route := range []string{usersPath, countPath} {
 		described := []string{api.AttributePrefix + "*"} // OpenAPI has no such names, so the route's text describes it
 		for _, p := range document.Paths[route].Get.Parameters {
 			if p.Ref != "" {

@@ -36,7 +36,8 @@ func TestOapiCodegen(t *testing.T) {
 	// No update has mentioned the attributes, so none may have removed them by sending null.
 	search := oapi.ListUsersParams{Filter: new("attributes.hut=8")}
 	equal(t, len(*must(c.ListUsersWithResponse(ctx, &search)).JSON200), 1)
-	equal(t, len(*must(c.ListUsersWithResponse(ctx, &oapi.ListUsersParams{Id: &[]string{id, "nobody"}})).JSON200), 1)
+	equal(t, len(*must(c.GetUsersWithResponse(ctx, &oapi.GetUsersParams{Id: &[]string{id, "nobody"}})).JSON200), 1)
+	equal(t, len(*must(c.GetUsersWithResponse(ctx, &oapi.GetUsersParams{})).JSON200), 0)
 
 	equal(t, must(c.DeleteUserWithResponse(ctx, id, nil)).StatusCode(), 204)
 	equal(t, must(c.GetUserWithResponse(ctx, id, nil)).ApplicationproblemJSON404.Code, "user_not_found")
