@@ -18,6 +18,10 @@ const queryPause = 250 * time.Millisecond
 
 // query does what a gateway does for a list or a count: it parses the parameters, runs the job and checks its result.
 func (t directTransport) query(ctx context.Context, values url.Values, goal queryGoal) (Page, int, error) {
+	if selectsNobody(values) {
+		return Page{}, 0, nil
+	}
+
 	include, bad := api.ParseInclude(values)
 	if bad != nil {
 		return Page{}, 0, invalidFields(bad...)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"maps"
 	"net/url"
@@ -17,7 +18,7 @@ import (
 type Query struct {
 	// Email and Group each need their index, except in a search.
 
-	Email string // the whole email, ignoring the case of A to Z
+	Email any // nil, or a string with the whole email, ignoring the case of A to Z; "" selects nobody
 	Group *int64
 
 	// Any of the following makes the query a search, for which the nodes scan all users unless an index helps.
@@ -195,8 +196,10 @@ func filterOf(q Query) (url.Values, error) {
 	if q.NoScan {
 		values.Set("scan", "false")
 	}
-	if q.Email != "" {
-		values.Set("email", q.Email)
+	if email, isString := q.Email.(string); isString {
+		values.Set("email", email)
+	} else if q.Email != nil {
+		return nil, invalidFields(api.FieldError{Field: "email", Detail: fmt.Sprintf("expected a string, found %T", q.Email)})
 	}
 	if q.Group != nil {
 		values.Set("group", strconv.FormatInt(*q.Group, 10))
@@ -213,6 +216,9 @@ func filterOf(q Query) (url.Values, error) {
 
 	return values, nil
 }
+
+// selectsNobody reports whether a query asks for the empty email, which the cluster refuses to look for.
+func selectsNobody(values url.Values) bool { return values.Has("email") && values.Get("email") == "" }
 
 // setTime sets a parameter to a time, unless that is zero.
 func setTime(values url.Values, name string, t time.Time) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"reflect"
 	"strings"
 	"testing"
@@ -15,6 +16,7 @@ func TestQueryHasAFieldForEachParameter(t *testing.T) {
 		map[string]string{"k": "x"}} {
 		examples[reflect.TypeOf(example)] = example
 	}
+	examples[reflect.TypeFor[any]()] = "x"
 
 	sent := map[string]bool{}
 	for field := range reflect.TypeFor[Query]().Fields() {
@@ -55,6 +57,32 @@ func TestQueryHasAFieldForEachParameter(t *testing.T) {
 		isUnneeded := name == "offset" || name == "include" // a client pages by cursor, and has its own options
 		if !sent[name] && !isUnneeded {
 			t.Errorf("no field sets %s; add one to Query and to filterOf in client/query.go", name)
+		}
+	}
+}
+
+func TestAnEmptyInputSelectsNobody(t *testing.T) {
+	rest, _ := scripted(t, 1, Options{}) // neither transport may send anything
+	ctx := t.Context()
+
+	for _, c := range []*Client{rest, {transport: directTransport{}, life: ctx}} {
+		for user, err := range c.List(ctx, Query{Email: ""}) {
+			t.Errorf("List: got %+v, %v", user, err)
+		}
+		if page, err := c.Page(ctx, Query{Email: "", Text: "ada"}); len(page.Users) > 0 || err != nil {
+			t.Errorf("Page: got %+v, %v", page, err)
+		}
+		if n, err := c.Count(ctx, Query{Email: ""}); n != 0 || err != nil {
+			t.Errorf("Count: got %d, %v", n, err)
+		}
+		if users, err := c.GetMany(ctx, nil); len(users) > 0 || err != nil {
+			t.Errorf("GetMany: got %+v, %v", users, err)
+		}
+		if _, err := c.GetByAttribute(ctx, "token", ""); !errors.Is(err, ErrNotFound) {
+			t.Errorf("GetByAttribute: got %v, want ErrNotFound", err)
+		}
+		if _, err := c.Count(ctx, Query{Email: (*string)(nil)}); !errors.Is(err, ErrInvalid) {
+			t.Errorf("an email of another type: got %v, want ErrInvalid", err)
 		}
 	}
 }

@@ -166,6 +166,10 @@ func (t restTransport) writeAll(ctx context.Context, ops []Op, results []Result)
 }
 
 func (t restTransport) query(ctx context.Context, values url.Values, goal queryGoal) (Page, int, error) {
+	if selectsNobody(values) {
+		return Page{}, 0, nil
+	}
+
 	callCtx, release := untilClosed(ctx, t)
 	defer release()
 
