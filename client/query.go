@@ -39,8 +39,8 @@ type Query struct {
 	Cursor  string   // Page.Next of an earlier page in the same order, instead of After
 
 	// Filter is a condition for a list or a count, such as `attributes.plan != ? AND created > ?`. It needs no index.
-	// Each ? stands for the next of Args: a string, a number, a boolean or a time. A time matches an attribute that
-	// Patch.AttributeMap or an import has stored, so pass it as a time, not as a text. Never paste input into a filter.
+	// Each ? stands for the next of Args: a string, a number, a boolean or a time. It may also be a key, as in
+	// attributes.orgs.?="admin". Never paste input into a filter.
 	Filter string
 	Args   []any
 
