@@ -146,14 +146,14 @@ func doubtTypes(gateway httpapi.Client, job *bulkJob, log io.Writer) (*filterche
 	return nil, nil
 }
 
-// checkRemovals refuses an update that leaves "42" in an array because it removes 42, or the reverse.
+// checkRemovals refuses an update that leaves "42" in an array because it removes 42, or a like near miss.
 func checkRemovals(job *bulkJob, updated *api.User) error {
 	change := job.write.User
 	for _, array := range job.removed {
 		elements := filtercheck.ValuesAt(string(updated.Attributes), array.Keys, true)
 		if left := filtercheck.LeftTwin(elements, change.Remove[array.Name], change.Add[array.Name]); left != "" {
 			flag := shell.Quote(array.Name + "=" + left)
-			return fmt.Errorf("%w: user %s would keep %s, which has another type than the value to remove; add --remove %s",
+			return fmt.Errorf("%w: user %s would keep %s, which is not exactly the value to remove; add --remove %s",
 				errRefused, updated.ID, progress.Printable(left), progress.Printable(flag))
 		}
 	}

@@ -249,3 +249,27 @@ func TestAWriteOfATakenValueStaysRejected(t *testing.T) {
 		c.must(map[string]int{"POST": 201, "PATCH": 200}[method], method, path, body, "Idempotency-Key", "second")
 	}
 }
+
+func TestTheLastReleasesIndexOfTimesIsRebuilt(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	plan.Bin, plan.Shards = siteRelease(t), 3
+	c := startPlan(t, plan)
+	for id, at := range map[string]string{"first": "2027-02-01T01:00:00+14:00", "second": "2027-01-31T12:00:00Z",
+		"third": "2027-01-31 08:00:00-05"} {
+		c.must(201, "POST", "/api/user", fmt.Sprintf(`{"id":%q,"name":"","email":"","group":0,"attributes":{"at":%q}}`, id, at))
+	}
+	c.mustTandem("index", "create", "attributes.at")
+
+	c.plan.Bin = binaries
+	for i := range c.processes {
+		c.stop(i)
+		c.start(i)
+	}
+
+	// A count trusts the records, so nothing but the check at the start can notice them.
+	awaitText(t, "the count", func() (string, error) {
+		got, err := c.ask("GET", "/api/user/count?filter=attributes.at=(2027-01-31T11:00:00Z+OR+2027-01-31T13:00:00Z)", "")
+		return got.header.Get(api.SourceHeader) + got.body, err
+	}, `index{"count":2}`)
+}

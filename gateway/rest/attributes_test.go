@@ -117,7 +117,7 @@ var mergeExamples = [][3]string{
 	{`{"a":"foo"}`, `null`, `null`},
 	{`{"a":"foo"}`, `"bar"`, `"bar"`},
 	{`{"e":null}`, `{"a":1}`, `{"e":null,"a":1}`},
-	{`[1,2]`, `{"a":"b","c":null}`, `{"a":"b"}`},
+	{`"an array is refused"`, `{"a":"b","c":null}`, `{"a":"b"}`},
 	{`{}`, `{"a":{"bb":{"ccc":null}}}`, `{"a":{"bb":{}}}`},
 }
 
@@ -154,6 +154,9 @@ func TestUpdatesMergeAttributes(t *testing.T) {
 			r.mustHave(id, c[2])
 		}
 	}
+
+	r.Must(201, "POST", "/api/user", withAttributes("array", `{"k":[1,2]}`))
+	r.Must(422, "PATCH", "/api/user/array", `{"attributes":{"k":{"a":"b","c":null}}}`)
 }
 
 func TestNullRemovesAllAttributesOnlyInADeclaredMergePatch(t *testing.T) {

@@ -24,7 +24,7 @@ func TestAWriteDependsOnWhatIsStored(t *testing.T) {
 		t.Errorf("got %s, want the attributes %s", got, after)
 	}
 
-	if got := r.Must(412, "PATCH", url, body).Body; !strings.Contains(got, "if: the user does not match") {
+	if got := r.Must(412, "PATCH", url, body).Body; !strings.Contains(got, "if: attributes.credits>=… does not hold\"") {
 		t.Errorf("got %s, want the condition to be named", got)
 	}
 	r.Must(412, "DELETE", url, "")

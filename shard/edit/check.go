@@ -62,9 +62,13 @@ func Check(edits []shard.Edit, patch string) *attributes.Fault {
 	return nil
 }
 
-// CheckPatch returns the fault of a merge patch that would turn a stored number or array into an object, or nil. That is
-// nearly always another store's operator, as in {"credits":{"$inc":1}}, or a position, as in {"roles":{"0":…}}.
+// foreignOperators are the names, as JSON, by which MongoDB computes a value.
+var foreignOperators = []string{`"$inc"`, `"$mul"`, `"$set"`, `"$unset"`, `"$push"`, `"$pull"`, `"$addToSet"`}
+
+// CheckPatch returns the fault of a merge patch that would store another store's operator, or turn a number or an array
+// into an object. That is nearly always such an operator too, or a position, as in {"roles":{"0":…}}.
 func CheckPatch(stored, patch string) *attributes.Fault {
+	const remedy = `; compute with "increment", "add" or "remove" beside "attributes"`
 	type pair struct{ place, stored, patch string }
 
 	for open := append(make([]pair, 0, 4), pair{"attributes", stored, patch}); len(open) > 0; open = open[1:] {
@@ -72,24 +76,26 @@ func CheckPatch(stored, patch string) *attributes.Fault {
 			name, afterName := attributes.Next(members)
 			var change string
 			change, members = attributes.Next(afterName)
-			if change[0] != '{' {
-				continue
+			if slices.Contains(foreignOperators, name) && change != "null" {
+				return &attributes.Fault{Place: open[0].place, Reason: name + " would be stored as a key" + remedy}
 			}
-			member := search.FromKey(open[0].stored, name+":")
-			if member == "" {
+			if change[0] != '{' {
 				continue
 			}
 
 			key, _ := jsontext.AppendUnquote(nil, name) // the patch is in normal form
-			value, _ := attributes.Next(member)
-			inner := pair{open[0].place + "." + string(key), value, change}
-			switch kind := typeOf(value); kind {
-			case "an object":
-				open = append(open, inner)
-			case "a number", "an array":
-				return &attributes.Fault{Place: inner.place, Reason: "an update does not turn " + kind + " into an object; " +
-					`compute with "increment", "add" or "remove" beside "attributes", or first set it to null`}
+			inner := pair{place: open[0].place + "." + string(key), patch: change}
+			if member := search.FromKey(open[0].stored, name+":"); member != "" {
+				value, _ := attributes.Next(member)
+				switch kind := typeOf(value); kind {
+				case "an object":
+					inner.stored = value
+				case "a number", "an array":
+					return &attributes.Fault{Place: inner.place, Reason: "an update does not turn " + kind + " into an object" +
+						remedy + ". To discard the value, first set it to null"}
+				}
 			}
+			open = append(open, inner)
 		}
 	}
 

@@ -170,9 +170,11 @@ func TestDigestIgnoresOnlyTheOrder(t *testing.T) {
 func TestAPatchTurnsNoNumberOrArrayIntoAnObject(t *testing.T) {
 	const stored = `{"n":1,"list":[],"text":"x","none":null,"inner":{"n":2,"deeper":{"list":[1]}}}`
 	for patch, want := range map[string]string{
-		`{"n":{"$inc":1}}`:                        "attributes.n",
-		`{"text":1,"list":{}}`:                    "attributes.list",
-		`{"inner":{"deeper":{"list":{"0":"a"}}}}`: "attributes.inner.deeper.list",
+		`{"n":{"$inc":1}}`:                                    "attributes.n",
+		`{"new":{"a":{"$set":1}}}`:                            "attributes.new.a",
+		`{"text":{"$inc":null,"$ref":1},"list":[{"$inc":1}]}`: "",
+		`{"text":1,"list":{}}`:                                "attributes.list",
+		`{"inner":{"deeper":{"list":{"0":"a"}}}}`:             "attributes.inner.deeper.list",
 		`{"n":null,"list":3,"text":{"a":1},"none":{"a":1},"new":{"n":{}},"inner":{"list":{}},"deeper":{"list":{}}}`: "",
 		`null`: "",
 	} {

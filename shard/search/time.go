@@ -74,7 +74,11 @@ func ConvertTime(b []byte, at int, form TimeForm) []byte {
 	}
 
 	offset := 0 // in minutes
-	switch zone := bytes.TrimPrefix(rest, []byte(" ")); string(zone) {
+	zone := bytes.TrimPrefix(rest, []byte(" "))
+	if end := bytes.IndexAny(zone, " ["); end > 0 { // Go and Java add the zone's name
+		zone = zone[:end]
+	}
+	switch string(zone) {
 	case "", "Z", "z", "UTC":
 	default:
 		shape := offsetShapes[len(zone)]

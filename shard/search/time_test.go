@@ -11,7 +11,7 @@ func TestTimesAreConvertedAsPackageTimeDoes(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 20_000 {
 		at := time.Date(1896+4*r.IntN(60)+r.IntN(2), time.Month(1+r.IntN(12)), r.IntN(3), r.IntN(24), r.IntN(60), r.IntN(60), r.IntN(3)*25e7, time.UTC)
-		layout := []string{time.RFC3339Nano, "2006-01-02 15:04:05.000-0700", "2006-01-02t15:04:05.99 -07:00"}[r.IntN(3)]
+		layout := []string{time.RFC3339Nano, "2006-01-02 15:04:05.000-0700", "2006-01-02t15:04:05.99 -07:00 MST", time.RFC3339Nano + "[a/b]"}[r.IntN(4)]
 		text := at.In(time.FixedZone("", 60*(r.IntN(2*1439+1)-1439))).Format(layout)
 
 		if got, want := ConvertTime(TextKey(text), 0, InstantForm), at.Format("2006-01-02T15:04:05.99"); string(got[1:]) != want {

@@ -108,6 +108,8 @@ func explainSyntax(text string, err error) error {
 		return expectedAt(offset, "a value; write = for equal, != for not equal, and <= or >= for a bound")
 	case followsSign:
 		return expectedAt(offset, "a value")
+	case strings.HasPrefix(rest, ":") && strings.Contains(before, `{"`):
+		return expectedAt(offset, "a condition for each key of an object, as in attributes.a.x=1 AND attributes.a.y=2")
 	case strings.HasPrefix(rest, ":") && strings.ContainsAny(before, "<>=:"):
 		return expectedAt(offset, "double quotes around a value with a colon")
 	case endsInCall.MatchString(before), endsInMeasure.MatchString(before) && strings.IndexAny(rest, "<>=!") == 0:

@@ -95,7 +95,8 @@ func parseBareWord(w *word, filter string) (string, error) {
 	case isField && startsWithIn.MatchString(filter[end:]):
 		return "", expectedAt(end, expectedList)
 	case isField:
-		return "", expectedAt(end, "one of "+signList+" after a field, or quotes to search for this word")
+		return "", expectedAt(end, "one of "+signList+" after a field, or quotes to search for this word; "+
+			"NOT FIELD:* finds a missing value, and "+anyCall+" a part")
 	case slices.Contains(foreignConnectives, strings.ToLower(w.Text)) && strings.ContainsAny(filter, "<>=:"):
 		return "", expectedAt(w.Pos.Offset, "AND, OR or NOT in capitals, or quotes to search for this word")
 	case strings.HasPrefix(filter[end:], "("):
@@ -132,6 +133,8 @@ func checkComparison(field string, o *operand, w *word, filter string) error {
 		return expectedAt(at, "a value; FIELD:* finds the users with one, and NOT FIELD:* those without")
 	case strings.Contains(w.Text, "*"):
 		return expectedAt(at, "a value without *; "+noWildcards)
+	case w.Text == "[]", w.Text == "{}":
+		return expectedAt(at, "a text, a number or a boolean; size(FIELD)=0 finds an empty array or object")
 	case strings.ContainsAny(w.Text, ",|["):
 		return expectedAt(at, "double quotes around this value, or "+expectedList)
 	case strings.ContainsAny(w.Text, "?;&]{}") || strings.IndexAny(w.Text, "'‘`~") == 0:

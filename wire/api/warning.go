@@ -26,7 +26,7 @@ var (
 	usualSign = regexp.MustCompile(`^["']?([\d.]+ ?%|[\w:]+:\*)["']?$`) // a percentage, or a permission
 	month     = regexp.MustCompile(`^\d{4}-\d\d$`)
 	likeTime  = regexp.MustCompile(`^["']?((\d{4}[-/.]\d\d?[-/.]\d\d?|\d\d?[/.]\d\d?[/.]\d{4})([Tt ,+_].*)?|` +
-		`\d{8}T\d.*)["']?$`)
+		`\d{8}T\d.*|.*\b(Jan|Feb|Ma[ry]|Apr|Ju[nl]|Aug|Sep|Oct|Nov|Dec)[a-z]* (\d\d?,? )?\d{4}\b.*)["']?$`)
 
 	arrayPosition   = regexp.MustCompile(`^attributes(\.` + keyPattern + `)+\.\d+(\.|$)`)
 	joinedDirection = regexp.MustCompile(`(?i)[:+=|;](asc|desc|-?1)$`)

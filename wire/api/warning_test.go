@@ -19,7 +19,7 @@ func TestASlipWarnsOrIsRefused(t *testing.T) {
 		`updated<=^"2025-01-31"`, `email!=^"*@acme.example"`, `email!=^'%@acme.example'`, `NOT ^"*@acme.example"`,
 		`^attributes.roles.0="admin"`, `ada ^or grace`, `plan ^is pro`, `attributes.city=New ^York`, `created<2025-01-31 -^90d`,
 		`^- group=7`, `^name~ada`, `NOT ^verified`, `group!=1 OR ^group!=2`, `NOT id=a OR NOT ^id=b`, `group=1 OR -^1`,
-		`attributes.seen<^"2025-31-01"`, `attributes.seen<^"31/01/2025"`, `attributes.seen>^"2025-01-31T09:00:00 01:00"`, `email!=^"a%"`,
+		`attributes.seen<^"2025-31-01"`, `attributes.seen<^"Sun Jan 10 2027"`, `attributes.seen<^"31/01/2025"`, `attributes.seen>^"2025-01-31T09:00:00 01:00"`, `email!=^"a%"`,
 		`attributes.zip!=^"10%"`, `NOT attributes.may:^"users:*"`, `NOT starts_with(name, ^"a*")`,
 		`attributes.confirmed!=^email`, `name=^Email`, `starts_with(email, ^name)`, `name="a*" AND (group=7 OR ^8)`} {
 		before, after, _ := strings.Cut(marked, "^")

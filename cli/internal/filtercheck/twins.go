@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"tandem/shard/attributes"
 	"tandem/shard/search"
 	"tandem/wire/api"
 )
@@ -53,22 +54,28 @@ func Twins(c api.Condition, filter []search.Term) (twins []string, swapped []sea
 	return twins, swapped
 }
 
-// LeftTwin returns an element of an updated array that is the twin of a removed one, or "". An update that adds the
-// twin means to keep it.
+// LeftTwin returns an element of an updated array that is the twin of a removed one, or an object of which that names
+// only some members. It returns "" if there is none. An update that adds the element means to keep it.
 func LeftTwin(elements []string, removed, added []jsontext.Value) string {
-	for _, given := range removed {
-		wanted := unquoted(string(given))
-		if slices.ContainsFunc(added, func(v jsontext.Value) bool { return unquoted(string(v)) == wanted }) {
-			continue
-		}
-		for _, element := range elements {
-			if unquoted(element) == wanted {
+	for _, element := range elements {
+		isAdded := slices.ContainsFunc(added, func(v jsontext.Value) bool { return unquoted(string(v)) == unquoted(element) })
+		for _, given := range removed {
+			if !isAdded && describes(unquoted(string(given)), unquoted(element)) {
 				return element
 			}
 		}
 	}
 
 	return ""
+}
+
+// describes reports whether a value equals an element, or is an object whose members the element has too.
+func describes(value, element string) bool {
+	if value == element || value[0] != '{' || element[0] != '{' {
+		return value == element
+	}
+
+	return attributes.Merge(element, value) == element
 }
 
 // unquoted returns a text that twins have in common, also if they are objects.
