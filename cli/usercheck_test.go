@@ -62,6 +62,7 @@ func TestAMistakenWriteChangesNobody(t *testing.T) {
 		`update|ada|--remove=$orgs=true`:                      `--remove 'attributes.orgs="true"'`,
 		`update|ada|--remove=$on="false"`:                     `--remove 'attributes.on=false'`,
 		`update|ada|--remove=$links={"id":5,"kind":"git"}`:    `{"kind":"git","id":"5"}`,
+		`update|ada|--remove=$links={"kind":"git"}`:           `{"kind":"git","id":"5"}`,
 		`update|bob|--remove=$mixed=1`:                        `--remove 'attributes.mixed="1"'`,
 		`update|--filter=$orgs:"42"|--remove=$orgs=42`:        `--remove 'attributes.orgs="42"'`,
 		`update|--filter=$orgs:42|--remove=$orgs=42`:          `add OR "42"`,
