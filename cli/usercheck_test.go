@@ -38,18 +38,18 @@ func TestAMistakenWriteChangesNobody(t *testing.T) {
 	before := r.wholeUsers(t)
 
 	for args, says := range map[string]string{
-		`delete|--filter=NOT $orgs.length>0`:                        `attribute "orgs.length"`,
-		`delete|--filter=$orgs.length!=0`:                           `attribute "orgs.length"`,
+		`delete|--filter=NOT $orgs.total>0`:                         `attribute "orgs.total"`,
+		`delete|--filter=$orgs.total!=0`:                            `attribute "orgs.total"`,
 		`delete|--filter=NOT $links.knid=git`:                       `attribute "links.knid"`,
 		`delete|--filter=NOT size($ogrs)>0`:                         `attribute "ogrs"`,
 		`delete|--filter=NOT type($links.di)="string"`:              `attribute "links.di"`,
 		`delete|--filter=$spam=true OR id=ada`:                      `attribute "spam"`,
 		`delete|--filter=id:*|--if=NOT $ogrs:*`:                     `attribute "ogrs"`,
-		`delete|ada|--if=NOT $orgs.length>0`:                        `attribute "orgs.length"`,
+		`delete|ada|--if=NOT $orgs.total>0`:                         `attribute "orgs.total"`,
 		`update|ada|--name=x|--if=NOT $ogrs:*`:                      `attribute "ogrs"`,
 		`update|--filter=$ogrs:a|--name=x`:                          `attribute "ogrs"`,
 		`update|--filter=$admn=true|--attributes={"admn":false}`:    `attribute "admn"`,
-		`update|--filter=NOT $orgs.length>0|--add=$orgs=a`:          `attribute "orgs.length"`,
+		`update|--filter=NOT $orgs.total>0|--add=$orgs=a`:           `attribute "orgs.total"`,
 		`update|--filter=NOT $x:*|--name=x|--attributes={"x":null}`: `attribute "x"`,
 		`update|ada|--remove=$ogrs=7`:                               `attribute "ogrs"`,
 		`update|ada|--remove=$ogrs=7|--add=$ogrs=8`:                 `attribute "ogrs"`,

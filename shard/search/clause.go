@@ -27,6 +27,7 @@ type Clause struct {
 type usage struct {
 	path     string
 	excludes bool
+	value    string // the only one that it tests for, with = or != and outside any OR; otherwise ""
 }
 
 // placement is a clause with what the groups around it decide.
@@ -61,7 +62,7 @@ func Program(root *Clause) (terms []Term) {
 			if group.Terms != nil || group.Any {
 				continue
 			}
-			group.apart = namedAgain(joinedArrays(group.Operands, nil), group, p.Operands)
+			group.apart = contrasted(joinedArrays(group.Operands, nil), group, p.Operands)
 			if group.apart == nil && !group.Not {
 				p.Operands = slices.Replace(p.Operands, j, j+1, group.Operands...)
 				j--
@@ -116,13 +117,20 @@ func collectUsages(root *Clause) {
 
 	for _, c := range slices.Backward(all) {
 		if c.Terms != nil && strings.Contains(c.Terms[0].Field, PathSeparator) {
-			c.nested = []usage{{path: c.Terms[0].Field, excludes: comparisonOf(c.Terms[0].Op) == NotEqual}}
+			t := c.Terms[0]
+			c.nested = []usage{{path: t.Field, excludes: comparisonOf(t.Op) == NotEqual}}
+			if len(c.Terms) == 1 && (t.Op == Equal || t.Op == NotEqual) {
+				c.nested[0].value = t.Value
+			}
 		}
 		for _, operand := range c.Operands {
 			c.nested = append(c.nested, operand.nested...)
 		}
 		for i := range c.nested {
 			c.nested[i].excludes = c.nested[i].excludes != c.Not
+			if c.Any {
+				c.nested[i].value = ""
+			}
 		}
 
 		if len(c.Operands) == 1 {
@@ -196,20 +204,23 @@ func joinedArrays(operands []*Clause, chosen []string) (arrays []string) {
 	return arrays
 }
 
-// namedAgain returns those of a group's arrays below which it shares a path with another of the operands. The group
-// then describes another element than they do, as in (a.b=1 AND a.c=2) AND (a.b=3 AND a.c=4).
-func namedAgain(arrays []string, group *Clause, operands []*Clause) (apart []string) {
-	others := map[string]bool{}
+// contrasted returns those of a group's arrays below which another of the operands tests one of its paths for another
+// value. The group then describes another element than they do, as in (a.b=1 AND a.c=2) AND (a.b=3 AND a.c=4).
+func contrasted(arrays []string, group *Clause, operands []*Clause) (apart []string) {
+	var others []usage
 	for _, operand := range operands {
-		for _, u := range operand.nested {
-			others[u.path] = others[u.path] || operand != group
+		if operand != group {
+			others = append(others, operand.nested...)
 		}
 	}
 
 	for _, array := range arrays {
 		for _, u := range group.nested {
-			if others[u.path] && isWithin(u.path, array) {
-				apart = append(apart, array)
+			for _, other := range others {
+				differs := u.value != "" && other.value != "" && u.value != other.value
+				if differs && u.path == other.path && isWithin(u.path, array) && !slices.Contains(apart, array) {
+					apart = append(apart, array)
+				}
 			}
 		}
 	}

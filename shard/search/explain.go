@@ -96,7 +96,8 @@ func describeFailure(s *step, field string, isNegated bool) string {
 
 	start := 0
 	for _, end := range a.ends {
-		if a.keys[start] == s.key[0] {
+		kind := a.keys[start]
+		if kind == s.key[0] || (kind == timeKey && s.isPeriod) || (kind == otherKey && s.Op == Has) {
 			return failure
 		}
 		start = end

@@ -35,8 +35,9 @@ type choice struct {
 
 	// text is the object in which its terms begin, after so many names of their paths. That is an element, or else the
 	// same as for the choice itself, if the user has no elements there.
-	text  string
-	depth int
+	text   string
+	depth  int
+	member string // without elements, the result of FromKey that its terms would all get
 
 	elements   []string     // those that remain to be tried
 	attributes []*attribute // what its terms have found out about text
@@ -224,8 +225,13 @@ func Matches(m *Matcher, user *shard.Record) bool {
 			}
 
 			a := s.attribute
+			var member string
 			if !a.isRead {
-				member := FromKey(textFor(s, text), s.path[depth])
+				if s.within != nil && s.within.member != "" && s.Op != HasLooseText {
+					member = s.within.member
+				} else {
+					member = FromKey(textFor(s, text), s.path[depth])
+				}
 				a.values, a.inArray = AppendValues(a.values[:0], member, s.path[depth+1:], s.reach)
 				for n := 0; s.measure != 0 && n < len(a.values); n++ {
 					a.values[n] = measureOf(s.measure, a.values[n], s.Value)
@@ -234,7 +240,7 @@ func Matches(m *Matcher, user *shard.Record) bool {
 				a.isRead = true
 			}
 			if s.Op == Element {
-				beginChoice(s, text, depth)
+				beginChoice(s, text, depth, member)
 				m.open = append(m.open, s.choice)
 				holds = true
 				break
@@ -307,9 +313,9 @@ func Matches(m *Matcher, user *shard.Record) bool {
 
 // beginChoice chooses the first of the elements that an Element step has read. Without any, its terms begin in text
 // like the step itself, so that they treat an object or a missing value as they would alone.
-func beginChoice(s *step, text string, depth int) {
+func beginChoice(s *step, text string, depth int, member string) {
 	c, a := s.choice, s.attribute
-	c.elements = c.elements[:0]
+	c.elements, c.member = c.elements[:0], member
 	if a.inArray && len(a.values) > 0 {
 		// The elements without keys are all alike to the terms, so one of them is enough.
 		for _, element := range a.values {
@@ -321,6 +327,7 @@ func beginChoice(s *step, text string, depth int) {
 			c.elements = append(c.elements, "")
 		}
 		text, depth = popElement(c), len(s.path)
+		c.member = ""
 	}
 	setText(c, text, depth)
 }
@@ -341,7 +348,7 @@ func advanceChoices(m *Matcher, i int) int {
 		}
 
 		clear(c.elements) // the user may be in RocksDB's memory
-		c.text = ""
+		c.text, c.member = "", ""
 		m.open = m.open[:len(m.open)-1]
 	}
 

@@ -44,6 +44,11 @@ func ConvertTime(b []byte, at int, form TimeForm) []byte {
 		return b
 	}
 
+	hasSeconds := len(text) >= secondBytes && text[len(anyDate)] == 'T' && text[secondBytes-len(":05")] == ':'
+	if form == RankForm && hasSeconds && !bytes.ContainsAny(text[secondBytes:], "+-") { // the usual case
+		return b
+	}
+
 	// Fill the parts that the text has into the time of the date's start.
 	utc := append(append(make([]byte, 0, 40), text[:len(anyDate)]...), "T00:00:00"...)
 	rest := text[len(anyDate):]

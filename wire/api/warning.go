@@ -29,6 +29,7 @@ var (
 		`\d{8}T\d.*|.*\b(Jan|Feb|Ma[ry]|Apr|Ju[nl]|Aug|Sep|Oct|Nov|Dec)[a-z]* (\d\d?,? )?\d{4}\b.*)["']?$`)
 
 	arrayPosition   = regexp.MustCompile(`^attributes(\.` + keyPattern + `)+\.\d+(\.|$)`)
+	arrayLength     = regexp.MustCompile(`^attributes(\.` + keyPattern + `)+\.(length|size|count)$`)
 	joinedDirection = regexp.MustCompile(`(?i)[:+=|;](asc|desc|-?1)$`)
 
 	foreignConstants = []string{"true", "false", "null", "none", "nil", "undefined"}
@@ -52,6 +53,8 @@ func filterWarning(branches []branch, text string) (warning FieldError, position
 		case i > 0 && excludesEither(branches[i-1], b):
 			doubt = "every value differs from one of these two, so OR selects all; write AND, or NOT (a AND b) for an " +
 				"array that lacks one of two elements"
+		case isNegative(b) && arrayLength.MatchString(b.Subject.Text) && numeral.MatchString(b.Values[0].Text):
+			doubt = "the path's last word is read as a key, which an array lacks; write size(FIELD), or quote the key"
 		case strings.Count(b.Subject.Text, ".") > 1 && arrayPosition.MatchString(b.Subject.Text):
 			doubt = `a number in a path is read as a key, not as a position in an array; write FIELD:"text" to test for ` +
 				"a member, or quote the key"
@@ -68,9 +71,8 @@ func filterWarning(branches []branch, text string) (warning FieldError, position
 
 			// Quoted text is a value, whatever a visitor has typed. If it was meant otherwise, it selects too few users.
 			// But under a negation those are too many, so the doubt stands.
-			isNegative := b.negated != (b.Op == "!=")
 			advice := doubtText(b, value)
-			if isAdvice := value.literal != value.Text && !isNegative; !isAdvice {
+			if isAdvice := value.literal != value.Text && !isNegative(b); !isAdvice {
 				doubt = advice
 			} else if advice != "" && warning.Detail == "" {
 				warning = FieldError{"filter", fmt.Sprintf(format, characterAt(text, value), advice)}
@@ -85,6 +87,9 @@ func filterWarning(branches []branch, text string) (warning FieldError, position
 
 	return warning, 0
 }
+
+// isNegative reports whether a branch selects the users whose value fails a test.
+func isNegative(b branch) bool { return b.measure == 0 && b.negated != (b.Op == "!=") }
 
 // characterAt returns the position of a word in a filter, from 1.
 func characterAt(text string, w *word) int { return utf8.RuneCountInString(text[:w.Pos.Offset]) + 1 }
@@ -113,7 +118,8 @@ func doubtValue(b branch, w *word) string {
 	isTime := b.Subject.Text == "created" || b.Subject.Text == "updated"
 	ranksAttribute := isAttribute && strings.ContainsAny(b.Op, "<>")
 	isQuoted := w.literal != w.Text
-	isField := slices.Contains(search.Fields, strings.ToLower(w.Text)) || strings.HasPrefix(w.Text+".", AttributePrefix)
+	isField := slices.Contains(search.Fields, strings.ToLower(strings.TrimPrefix(w.Text, "meta."))) ||
+		strings.HasPrefix(w.Text+".", AttributePrefix)
 
 	switch {
 	case isTime && slices.Contains([]string{"=", "!=", "<="}, b.Op) && onlyDate.MatchString(w.Text):

@@ -21,7 +21,7 @@ func TestASlipWarnsOrIsRefused(t *testing.T) {
 		`^- group=7`, `^name~ada`, `NOT ^verified`, `group!=1 OR ^group!=2`, `NOT id=a OR NOT ^id=b`, `group=1 OR -^1`,
 		`attributes.seen<^"2025-31-01"`, `attributes.seen<^"Sun Jan 10 2027"`, `attributes.seen<^"31/01/2025"`, `attributes.seen>^"2025-01-31T09:00:00 01:00"`, `email!=^"a%"`,
 		`attributes.zip!=^"10%"`, `NOT attributes.may:^"users:*"`, `NOT starts_with(name, ^"a*")`,
-		`attributes.confirmed!=^email`, `name=^Email`, `starts_with(email, ^name)`, `name="a*" AND (group=7 OR ^8)`} {
+		`attributes.confirmed!=^email`, `name=^Email`, `NOT ^attributes.members.length>0`, `^attributes.a.count!=0`, `starts_with(email, ^name)`, `name="a*" AND (group=7 OR ^8)`} {
 		before, after, _ := strings.Cut(marked, "^")
 		lax, bad := ParseListQuery(url.Values{"filter": {before + after}, "strict": {"false"}})
 		if bad != nil || lax.Warning.Detail == "" || lax.Position != 0 {
@@ -54,7 +54,7 @@ func TestQuotedTextIsAValueWithAdvice(t *testing.T) {
 }
 
 func TestAnOrdinaryFilterIsStrict(t *testing.T) {
-	for _, filter := range []string{`attributes.plan!=free`, `attributes.provider="email"`, `attributes.a!=true ada`, `name>Z`,
+	for _, filter := range []string{`attributes.plan!=free`, `attributes.provider="email"`, `attributes.box.length>1`, `NOT attributes.box."length">1`, `attributes.a!=true ada`, `name>Z`,
 		`attributes.seen<2025-01-31`, `attributes.born=2025-01-31`, `attributes.n>=-1.5`, `attributes.a<"b"`, `name="Null"`,
 		`created>=2025-01-31 created<2025-02-01`, `group=(7 OR 8) ada`, `group=7 ada`, `group=7 OR (8)`, `ada OR grace`, `or`,
 		`-ada`, `NOT "ada"`, `NOT attributes.a:*`, `attributes.a."0"=1`, `attributes.2025=1`, `name="\u002a"`, `name=""`,

@@ -57,6 +57,11 @@ def paths(e: Any, negated: bool = False) -> Any:
     return [(tuple(e["Path"].split(".")), negated == (e["Op"] == "!="))]
 
 
+def equalities(e: Any) -> Any:
+    own = [(tuple(e["Path"].split(".")), repr(e["Value"]))] if e["Op"] in ("=", "!=") and not e["Measure"] else []
+    return [pair for operand in e["Operands"] for pair in equalities(operand)] if e["Op"] == "AND" else own
+
+
 def joined(operands: Any, ignores: Any = lambda operand, array: False) -> Any:
     """Returns the arrays below which several operands test different keys, and not only to exclude values."""
     tests: Any = {}
@@ -75,7 +80,8 @@ def holds(e: Any, scope: Any) -> Any:
 
     def apart(group: Any, path: Any = None) -> Any:
         """Says whether a group chooses an element of its own, at a path or anywhere."""
-        shared = {p for p, _ in paths(group)} & {p for o in operands if o is not group for p, _ in paths(o)}
+        others = [pair for o in operands if o is not group for pair in equalities(o)]
+        shared = {p for p, value in equalities(group) for other, its in others if p == other and value != its}
         arrays = [a for a in joined(group["Operands"] or []) for p in shared if p[:-1][:len(a)] == a]
         return group["Op"] == "AND" and any(path is None or path[:len(array)] == array for array in arrays)
 
