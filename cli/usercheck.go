@@ -152,9 +152,9 @@ func checkRemovals(job *bulkJob, updated *api.User) error {
 	for _, array := range job.removed {
 		elements := filtercheck.ValuesAt(string(updated.Attributes), array.Keys, true)
 		if left := filtercheck.LeftTwin(elements, change.Remove[array.Name], change.Add[array.Name]); left != "" {
-			flag := shell.Quote(array.Name + "=" + left)
+			flag := progress.Printable(array.Name + "=" + left)
 			return fmt.Errorf("%w: user %s would keep %s, which is not exactly the value to remove; add --remove %s",
-				errRefused, updated.ID, progress.Printable(left), progress.Printable(flag))
+				errRefused, updated.ID, progress.Printable(left), shell.Quote(flag))
 		}
 	}
 
@@ -177,8 +177,8 @@ func checkIncrement(job *bulkJob, updated *api.User) error {
 	}
 
 	mark := "attributes.increments=" + time.Now().UTC().Format("run-20060102-150405")
-	filter := shell.Quote("(" + job.write.If + ") AND NOT " + mark)
+	filter := progress.Printable("(" + job.write.If + ") AND NOT " + mark)
 
 	return fmt.Errorf("%w: user %s would still match after --increment, so a repeat would count twice; mark each user "+
-		"in the same write, with --filter %s --add %s", errRefused, updated.ID, progress.Printable(filter), mark)
+		"in the same write, with --filter %s --add %s", errRefused, updated.ID, shell.Quote(filter), shell.Word(mark))
 }

@@ -62,10 +62,10 @@ func Check(edits []shard.Edit, patch string) *attributes.Fault {
 	return nil
 }
 
-// foreignOperators are the names, as JSON, by which MongoDB computes a value.
+// foreignOperators are the names, as JSON, by which another store computes a value.
 var foreignOperators = []string{`"$inc"`, `"$mul"`, `"$set"`, `"$unset"`, `"$push"`, `"$pull"`, `"$addToSet"`}
 
-// CheckPatch returns the fault of a merge patch that would store another store's operator, or turn a number or an array
+// CheckPatch returns the fault of a merge patch that would store one of those operators, or turn a number or an array
 // into an object. That is nearly always such an operator too, or a position, as in {"roles":{"0":…}}.
 func CheckPatch(stored, patch string) *attributes.Fault {
 	const remedy = `; compute with "increment", "add" or "remove" beside "attributes"`

@@ -71,8 +71,8 @@ func ConvertTime(b []byte, at int, form TimeForm) []byte {
 			rest = zone
 		}
 	}
-	month, day, hour := twoDigits(utc[5:]), twoDigits(utc[8:]), twoDigits(utc[11:])
-	year := 100*twoDigits(utc) + twoDigits(utc[2:])
+	year, month := 100*twoDigits(utc)+twoDigits(utc[2:]), twoDigits(utc[5:])
+	day, hour := twoDigits(utc[8:]), twoDigits(utc[11:])
 	isDate := 1 <= month && month <= 12 && 1 <= day
 	if !isDate || day > daysIn(year, month) || hour > 23 {
 		return b
