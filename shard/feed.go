@@ -45,6 +45,10 @@ type Changes struct {
 	// History lists the first position of each epoch in the log. The node uses it to validate older writes that it
 	// reads from disk. It is not sent to the gateway.
 	History []Position
+
+	// LastErasure is an LSN that no erasure up to Horizon exceeds. The node waits until its disk has that one, because it
+	// must withhold the erased users of those older writes. It is not sent either.
+	LastErasure uint64
 }
 
 // entryOverhead is an upper bound on the encoded size of an entry, apart from its id and its text.

@@ -48,7 +48,7 @@ type Entry struct {
 	//
 	// Before and Replaced have the indexed values that the write replaces, so that a replica can remove their index
 	// records without reading the user. Replaced is a JSON object with an array for each index, which is empty if the
-	// records stay: {"attributes.org":["acme"],"name":[]}.
+	// records stay: {"attributes.org":["acme"],"name":[]}. In an erasure, it is the user's id.
 
 	Before           Before `msgpack:"-"` // for the email and group indexes
 	Attributes       string `msgpack:"-"` // as in Record

@@ -27,6 +27,29 @@ func EraseUser(c Client, id string) error {
 	return err
 }
 
+// AddErasures has a cluster inherit erasures, each of which must name the cluster that made it.
+func AddErasures(c Client, erasures []api.Erasure) error {
+	for part := range slices.Chunk(erasures, api.MaxErasures) {
+		_, err := send(c, request{method: http.MethodPost, path: api.ErasuresPath, body: part, success: http.StatusNoContent})
+		if err != nil {
+			return err
+		}
+	}
+
+	return nil
+}
+
+// EndOf returns the position after which to read the erasures that follow a page, or from if the page is empty. That of
+// its last erasure would not do, because an inherited one has another cluster's.
+func EndOf(page api.ErasurePage, from shard.Position) shard.Position {
+	if n := len(page.Erasures); n > 0 { // a gateway of v0.11.0 gives no end, and has only its own erasures
+		from = shard.Position{Epoch: page.Erasures[n-1].Epoch, LSN: page.Erasures[n-1].LSN}
+		_, _ = fmt.Sscanf(page.End, "%d.%d", &from.Epoch, &from.LSN)
+	}
+
+	return from
+}
+
 // ReadErasures returns the erasures that follow a position in each of some shards, as one page for each shard. After an
 // error, the pages have what was read until then.
 func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePage, error) {
@@ -89,7 +112,7 @@ func joinErasures(all *api.ErasurePage, body []byte) (next string, _ error) {
 		return "", errors.New("the gateway has changed its cluster")
 	}
 	all.Incarnation, all.Shards = page.Incarnation, page.Shards
-	all.Erasures = append(all.Erasures, page.Erasures...)
+	all.Erasures, all.End = append(all.Erasures, page.Erasures...), cmp.Or(page.End, all.End)
 
 	return page.Next, nil
 }

@@ -1,8 +1,10 @@
 package rest
 
 import (
+	"encoding/json/v2"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/google/uuid"
@@ -10,10 +12,11 @@ import (
 	"tandem/internal/host"
 	"tandem/router"
 	"tandem/shard"
+	"tandem/wire"
 	"tandem/wire/api"
 )
 
-const erasuresPerPage = 1000
+const erasuresPerWave = 64 // few enough to leave room for other writes
 
 // eraseUser handles PUT /admin/erasures/{id}. It tries the erasure first, so that a cluster that cannot record one
 // deletes nobody.
@@ -32,17 +35,72 @@ func eraseUser(service *Service, c *call) response {
 		op := &c.wave.Operations[0]
 		setOperation(op, &w, userShard, c.requestID)
 		op.Message.Op = step
+		if step == shard.Delete {
+			op.Message.Fields = privateBits(c)
+		}
 		router.Do(service.Router, c.wave, began)
 
 		if op.Outcome.Err != nil {
 			return failureResponse(op)
 		}
-		if op.Outcome.Message.Result == shard.Created {
+		switch op.Outcome.Message.Result {
+		case shard.Created:
 			return response{status: http.StatusNoContent}
+		case shard.Forbidden:
+			return problem(api.CodeForbidden, "erasing a user who has private attributes"+needsPrivate)
 		}
 	}
 
 	return problem(api.CodeExists, "user "+w.user.ID+" was deleted, but created again before it could be erased")
+}
+
+// inheritErasures handles POST /admin/erasures.
+func inheritErasures(service *Service, c *call) response {
+	limits := bodyLimits{mediaType: jsonType, maxBytes: api.MaxBodyBytes * 2, large: service.bodies}
+	body, rejected := readBody(limits, c.req)
+	if rejected != nil {
+		return *rejected
+	}
+	var erasures []api.Erasure
+	if err := json.Unmarshal(body, &erasures, json.RejectUnknownMembers(true)); err != nil {
+		return problem(api.CodeMalformed, "expected a JSON array of objects with hash, cluster, epoch and lsn: "+err.Error())
+	}
+	if len(erasures) > api.MaxErasures {
+		return problem(api.CodeInvalidField, fmt.Sprintf("expected at most %d erasures", api.MaxErasures))
+	}
+
+	router.AwaitStart(service.Router)
+	messages := make([]wire.Message, len(erasures))
+	for i, e := range erasures {
+		hash, badHash := uuid.Parse(e.Hash)
+		cluster, badCluster := uuid.Parse(e.Cluster)
+		if badHash != nil || badCluster != nil {
+			return problem(api.CodeInvalidField, fmt.Sprintf("erasure %d: expected UUIDs as its hash and its cluster", i+1))
+		}
+
+		at := shard.Position{Epoch: e.Epoch, LSN: e.LSN}
+		origin := shard.FormatOrigin(shard.ErasureOrigin{Cluster: cluster, Position: at})
+		s, _ := shard.ShardOf(service.Router.Layout, hash.String())
+		messages[i] = wire.Message{Kind: wire.Write, Op: shard.EraseUser, Shard: uint64(s), Request: uuid.New(),
+			Record: shard.Record{ID: hash.String(), Email: origin}}
+	}
+	c.auditID = strconv.Itoa(len(erasures))
+
+	for part := range slices.Chunk(messages, erasuresPerWave) {
+		began := host.Clock()
+		wave := router.NextWave(nil, len(part))
+		limitWave(wave, c, began+int64(service.Config.Deadline))
+		for i := range part {
+			wave.Operations[i].Message = part[i]
+		}
+		for i := range router.Do(service.Router, wave, began) {
+			if op := &wave.Operations[i]; op.Outcome.Err != nil {
+				return failureResponse(op)
+			}
+		}
+	}
+
+	return response{status: http.StatusNoContent}
 }
 
 // serveErasures handles GET /admin/erasures.
@@ -53,7 +111,7 @@ func serveErasures(service *Service, c *call) response {
 	if faults != nil {
 		return *parameterProblem(faults)
 	}
-	records, err := router.ReadErasures(service.Router, s, after, erasuresPerPage)
+	records, err := router.ReadErasures(service.Router, s, after, api.MaxErasures)
 	if err != nil {
 		return problem(api.CodeUnavailable, err.Error())
 	}
@@ -62,11 +120,18 @@ func serveErasures(service *Service, c *call) response {
 	cluster := uuid.UUID(service.Router.Views.Load().Cluster)
 	page := api.ErasurePage{Incarnation: cluster.String(), Shards: len(set.Views), Erasures: []api.Erasure{}}
 	for _, r := range records {
-		page.Erasures = append(page.Erasures, api.Erasure{Hash: r.Name, Epoch: r.Epoch, LSN: r.LSN})
+		e := api.Erasure{Hash: r.Name, Epoch: r.Epoch, LSN: r.LSN}
+		if origin, isInherited := shard.OriginOf(&r); isInherited {
+			e = api.Erasure{Hash: r.Name, Cluster: origin.Cluster.String(), Epoch: origin.Epoch, LSN: origin.LSN}
+		}
+		page.Erasures = append(page.Erasures, e)
 	}
-	if len(records) == erasuresPerPage {
+	if len(records) > 0 {
 		last := records[len(records)-1]
-		page.Next = fmt.Sprintf("%d.%d", last.Epoch, last.LSN)
+		page.End = fmt.Sprintf("%d.%d", last.Epoch, last.LSN)
+	}
+	if len(records) == api.MaxErasures {
+		page.Next = page.End
 	}
 
 	return jsonResponse(page)

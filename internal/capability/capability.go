@@ -26,5 +26,6 @@ const (
 
 // Capabilities that the last release lacks.
 const (
-	SharedLog = 13 // a leader tells its witness what both replicas have
+	SharedLog         = 13 // a leader tells its witness what both replicas have
+	InheritedErasures = 13 // an erasure can have a shard.ErasureOrigin
 )

@@ -73,6 +73,11 @@ func purge(node *bus.Node, handles *bus.Replicas, wiring *Wiring, began time.Tim
 
 		for i, s := range shards {
 			progress <- purgeProgress{step: fmt.Sprintf("compacting replicas (%d of %d)", i+1, len(shards))}
+			if info, ok := bus.InspectReplica(handles, s); ok && node.Retention.For > 0 {
+				scanned := bus.OpenScan(handles, s, bus.ScanUsers)
+				failed[s] = errors.Join(failed[s], store.EraseEvents(info.DB, s, scanned.Scan))
+				store.CloseScan(scanned.Scan)
+			}
 			failed[s] = errors.Join(failed[s], purgeShard(node, handles, s))
 		}
 

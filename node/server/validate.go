@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"tandem/internal/capability"
 	"tandem/node/bus"
 	"tandem/shard"
 	"tandem/wire"
@@ -28,6 +29,10 @@ func validateFrame(node *bus.Node, replicas *bus.Replicas, conn *bus.Conn, m *wi
 	isCount := m.Kind == wire.Count || m.Kind == wire.CountBy
 	if isCount && m.Survey != 0 && !shard.Vouches(node.Settled.Load(), m.Survey) { // rule R119
 		return bus.ErrorFrame(m.ID, wire.Outdated, "the roles of some shard are changing")
+	}
+	inherits := m.Kind == wire.Write && m.Op == shard.EraseUser && m.Record.Email != ""
+	if inherits && node.State.Load().Version < capability.InheritedErasures {
+		return bus.ErrorFrame(m.ID, wire.Unsupported, "the cluster takes another's erasures once its upgrade is complete")
 	}
 
 	var err error

@@ -62,7 +62,7 @@ func WithEvents(p Part, c Copy, entries []shard.Entry) Part {
 		out.Reset()
 		err := errors.Join(enc.EncodeArrayLen(recordFields), enc.EncodeUint(entries[0].Epoch), enc.EncodeArrayLen(n))
 		for i := range n {
-			e := &entries[i]
+			e := shard.EventOf(&entries[i])
 			if shard.IsReservation(e.ID) { // keeps its position, but neither its hash nor its owner
 				e = &shard.Entry{Result: e.Result, Wall: e.Wall, ID: shard.ReservationMark}
 			}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sort"
 
 	"tandem/shard"
@@ -32,6 +33,25 @@ func onChanges(r *State, e *Event) {
 		}
 	}
 
+	// An erasure follows what it covers, so the window has all that concern these entries. One beyond the horizon may
+	// yet be lost, with the delete before it (rule R129).
+	erased := shard.Erased{}
+	c.LastErasure = horizon
+	if len(chunks) > 0 {
+		c.LastErasure = min(chunks[0].Writes[0].LSN-1, horizon)
+	}
+	for _, erasure := range slices.Backward(r.Log.Window.Erasures) {
+		if erasure.LSN > horizon {
+			continue
+		}
+		c.LastErasure = max(c.LastErasure, erasure.LSN)
+		if erasure.LSN <= c.From.LSN {
+			break
+		}
+		erased[erasure.Hash] = max(erased[erasure.Hash], erasure.LSN)
+	}
+	shard.Withhold(c.Entries, erased)
+
 	holdBack(r, e, horizon, shard.Reply{Changes: c, Touched: 1})
 }
 
@@ -58,7 +78,8 @@ func entriesAfter(chunks []Chunk, from, to uint64, maxBytes int) (entries []shar
 				return entries
 			}
 
-			entries = append(entries, entryOf(&c.Writes[i], text))
+			entry := entryOf(&c.Writes[i], text)
+			entries = append(entries, *shard.EventOf(&entry))
 			size += shard.ChangeSize(&entries[len(entries)-1])
 			if size >= maxBytes {
 				return entries

@@ -23,3 +23,11 @@ func privateKeysToKeep(e *Event) []string {
 
 	return e.Cluster.Private
 }
+
+// handsOver reports whether a write that may not name private attributes would give somebody else the id of a user who
+// has some (rule R130). next is the user after the write.
+func handsOver(e *Event, result shard.Result, current, next *shard.Record) bool {
+	changesOwner := result == shard.Deleted || next.Email != current.Email
+
+	return changesOwner && attributes.FirstOf(current.Attributes, forbiddenKeys(e)) != ""
+}

@@ -55,6 +55,9 @@ type FeedLine struct {
 	User  User   `json:"user"`
 	Meta         // of User, except after a delete
 
+	// Erased marks a delete that is an erasure. The user may have been deleted earlier, or never have existed.
+	Erased bool `json:"erased"`
+
 	// For a write, Time is from the leader's clock, and may go backwards. For a checkpoint, it is the gateway's clock
 	// when it began its latest round of queries to the nodes. If CaughtUp is set, every write that was acknowledged
 	// before that time has been delivered.
@@ -122,6 +125,9 @@ func AppendFeedUser(b []byte, op string, shard int, r *shard.Record, wall int64,
 	b = append(b, `,"user":`...)
 	if op == OpDelete {
 		b, _ = jsontext.AppendQuote(append(b, `{"id":`...), r.ID)
+		if isErasure := r.Name != ""; isErasure { // see shard.EventOf
+			return append(b, `},"erased":true}`+"\n"...)
+		}
 		return append(b, "}}\n"...)
 	}
 
