@@ -171,7 +171,8 @@
 //	write        creates, updates, deletes or, replaces one user; forwarded like get. A backup puts
 //	             its view's epoch into the record that it forwards, which a node that took over later refuses. The
 //	             operations reserve and fence, also keep values unique; see shard.Reserve. The operation
-//	             erase records that a deleted user must never be restored
+//	             erase records that a deleted user must never be restored; with an email, its id is a hash and the
+//	             email the cluster, epoch and LSN of another cluster's erasure (version 13)
 //	erasures     requests a shard's erasures after a position; the response is a page, with each hash as a name
 //	outcome      response to get and write. With the results from 10 (unreserved) on, there is no user: the record's
 //	             second element names the field that the result is about, and its third may give a detail

@@ -79,6 +79,9 @@ func writeFeedLines(out *feedWriter, runs []feed.Lines) error {
 			e := &run.Writes[i]
 			user := shard.RecordOf(e)
 			out.buffer = api.AppendFeedUser(out.buffer, writeOps[e.Result], run.Shard, &user, e.Wall, include)
+			if isErasure := e.Result == shard.Deleted && e.Name != ""; isErasure { // see shard.EventOf
+				out.buffer = api.MarkErased(out.buffer)
+			}
 			if len(out.buffer) >= writeChunkBytes {
 				if err := flushFeed(out); err != nil {
 					return err

@@ -52,3 +52,25 @@ func TestPrivateAttributeNeedsThePermission(t *testing.T) {
 		t.Errorf("with a used request id, the right value got %+v and a wrong one %+v", replies[1], replies[2])
 	}
 }
+
+// Rule R130.
+func TestAnAccountChangesHandsOnlyWithThePermission(t *testing.T) {
+	for name, c := range map[string]struct {
+		change shard.Change
+		hands  bool
+	}{
+		"a delete":                   {shard.Change{Op: shard.Delete}, true},
+		"another email":              {shard.Change{Op: shard.Update, Fields: shard.HasEmail, Email: "b@x"}, true},
+		"a replace with another":     {shard.Change{Op: shard.Replace, Email: "b@x"}, true},
+		"the same email, and a name": {shard.Change{Op: shard.Update, Fields: shard.HasEmail | shard.HasName, Name: "B"}, false},
+	} {
+		withoutSecrets := askedInPrivate(c.change, shard.NoPrivate)
+		withoutSecrets.Current.Attributes = `{"role":"admin"}`
+
+		for i, e := range []Event{askedInPrivate(c.change, shard.NoPrivate), askedInPrivate(c.change, 0), withoutSecrets} {
+			if _, replies := commit(e); (replies[0].Result == shard.Forbidden) != (c.hands && i == 0) {
+				t.Errorf("%s, case %d: got %+v", name, i, replies[0])
+			}
+		}
+	}
+}

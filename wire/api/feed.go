@@ -125,9 +125,6 @@ func AppendFeedUser(b []byte, op string, shard int, r *shard.Record, wall int64,
 	b = append(b, `,"user":`...)
 	if op == OpDelete {
 		b, _ = jsontext.AppendQuote(append(b, `{"id":`...), r.ID)
-		if isErasure := r.Name != ""; isErasure { // see shard.EventOf
-			return append(b, `},"erased":true}`+"\n"...)
-		}
 		return append(b, "}}\n"...)
 	}
 
@@ -137,6 +134,9 @@ func AppendFeedUser(b []byte, op string, shard int, r *shard.Record, wall int64,
 	b = append(closeObject(b, start), ',')
 	return append(appendMeta(b, r, include.TagSuffix), "}\n"...)
 }
+
+// MarkErased turns the delete line at the end of b into that of an erasure.
+func MarkErased(b []byte) []byte { return append(b[:len(b)-len("}\n")], `,"erased":true}`+"\n"...) }
 
 // AppendFeedReset appends a reset line.
 func AppendFeedReset(b []byte, shard int) []byte {
