@@ -2,7 +2,9 @@ package store
 
 import (
 	"bytes"
+	"maps"
 	"math"
+	"slices"
 
 	"tandem/shard"
 )
@@ -33,19 +35,16 @@ func ErasedAfter(scan Scan, event *shard.Entry, last uint64) (shard.Erased, erro
 // that is not committed counts too: if it is lost, this replica is rebuilt. The change bypasses the WAL, so it may have
 // to be repeated after a crash.
 func EraseEvents(db DB, s int, scan Scan) error {
-	var erased shard.Erased
-	var latest uint64 // the LSN of the last erasure
+	erased, err := ErasedAfter(scan, &shard.Entry{}, math.MaxUint64)
+	if err != nil || len(erased) == 0 {
+		return err
+	}
+	latest := slices.Max(slices.Collect(maps.Values(erased)))
 	target := Copy{Shard: s, Family: FamilyID(db, s), Values: &Encoder{}}
 
 	w := WalkKind(scan, []byte{eventPrefix})
 	for Advance(&w) {
 		events, err := decodeEvents(w.Key, w.Value)
-		if err == nil && erased == nil {
-			erased, err = ErasedAfter(scan, &events[0], math.MaxUint64)
-			for _, lsn := range erased {
-				latest = max(latest, lsn)
-			}
-		}
 		if err != nil || events[0].LSN > latest {
 			return err
 		}
