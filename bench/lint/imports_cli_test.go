@@ -22,7 +22,7 @@ var cliRows = map[string]row{
 	"cli/backup": {tool: true, imports: []string{"wire", "shard", "shard/index", "wire/api", "client/httpapi", "cli/progress",
 		"shard/attributes", "shard/edit", "cli/backup/...", "internal/scratch", "internal/shell"}},
 	"cli/backup/manifest":  {tool: true, imports: []string{"shard"}},
-	"cli/backup/directory": {tool: true, imports: []string{"wire/api", "cli/backup/manifest"}},
+	"cli/backup/directory": {tool: true, imports: []string{"shard", "wire/api", "cli/backup/manifest"}},
 	"cli/uniques": {tool: true, imports: []string{"shard", "shard/attributes", "shard/unique", "wire/api",
 		"cli/backup"}},
 	"cli/internal/lookup": {tool: true, imports: []string{"shard", "shard/unique", "wire/api", "client/httpapi",

@@ -8,6 +8,9 @@
 // After a gap in the feed (events that the cluster no longer has), the shard is copied again into a new file. The old
 // file is kept, so the times before the gap can still be restored.
 //
+// To remove the values of erased users, a file is rewritten under another name while the feed goes on, and one commit
+// then switches to it.
+//
 // To let old files be pruned, a new copy is taken without a gap: a second feed fills a backup of its own in a
 // subdirectory while the first goes on, and one commit then switches to its files and its token.
 package backup

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,8 +16,8 @@ import (
 	"tandem/wire/api"
 )
 
-// maxErasurePause is how long the feed may rest while the erasures are read. Together with maxSwitchPause, it is below
-// the 10 s for which nodes keep their writes without event retention.
+// maxErasurePause is how long the feed may rest while the erasures are read. Together with maxSwitchPause and
+// maxScrubPause, it is below the 10 s for which nodes keep their writes without event retention.
 const maxErasurePause = 2 * time.Second
 
 // recordErasures adds the cluster's new erasures to the manifest, if the backup has caught up since it last read them.
@@ -49,10 +50,14 @@ func recordErasures(ctx context.Context, r *run, limit time.Duration) error {
 		}
 		for _, e := range page.Erasures {
 			var isNew bool
-			r.erasuresRead[s] = shard.Position{Epoch: e.Epoch, LSN: e.LSN}
-			m.Erased, isNew = manifest.Erase(m.Erased, e.Hash, r.erasuresRead[s])
+			if e.Cluster == "" {
+				*m, isNew = manifest.RecordErasure(*m, s, e.Hash, positionOf(e))
+			} else {
+				*m, isNew = manifest.RecordInherited(*m, e.Cluster, e.Hash, positionOf(e))
+			}
 			r.uncommitted = r.uncommitted || isNew
 		}
+		r.erasuresRead[s] = httpapi.EndOf(page, r.erasuresRead[s])
 	}
 	if err != nil {
 		return fmt.Errorf("cannot read the cluster's erasures, so a restore may bring erased users back: %w", err)
@@ -77,23 +82,53 @@ func tolerate(r *run, err error) error {
 	return nil
 }
 
-// WithErasures returns a plan that also leaves out the users whom a cluster has erased. The positions of another
-// cluster say nothing about the backup's versions, so its erasures cover all of them.
+// WithErasures returns a plan that also leaves out the users whose erasures a cluster has made or inherited.
+//
+// Only the positions of the backup's own cluster can be compared with its versions. An erasure of any other covers all
+// of them, unless the backup's cluster had inherited it: a user with that id is then a new one.
 func WithErasures(plan Plan, pages map[int]api.ErasurePage) Plan {
 	plan.Erased = maps.Clone(plan.Erased)
 
 	for _, page := range pages {
 		for _, e := range page.Erasures {
-			at := shard.Position{Epoch: e.Epoch, LSN: e.LSN}
-			if page.Incarnation != plan.Manifest.Incarnation {
-				at = shard.Position{Epoch: math.MaxUint64, LSN: math.MaxUint64}
+			switch origin := cmp.Or(e.Cluster, page.Incarnation); {
+			case origin == plan.Manifest.Incarnation:
+				plan.Erased, _ = manifest.Erase(plan.Erased, e.Hash, positionOf(e))
+			case !manifest.Covers(plan.Manifest.Inherited[origin], e.Hash, positionOf(e)):
+				plan.Erased, _ = manifest.Erase(plan.Erased, e.Hash, shard.Position{Epoch: math.MaxUint64, LSN: math.MaxUint64})
 			}
-			plan.Erased, _ = manifest.Erase(plan.Erased, e.Hash, at)
 		}
 	}
 
 	return plan
 }
+
+// LackedErasures returns the erasures of a backup, its own and inherited ones, that are not in a cluster's pages.
+func LackedErasures(m manifest.Manifest, pages map[int]api.ErasurePage) (lacked []api.Erasure) {
+	known := map[string]manifest.Erased{}
+	for _, page := range pages {
+		for _, e := range page.Erasures {
+			origin := cmp.Or(e.Cluster, page.Incarnation)
+			known[origin], _ = manifest.Erase(known[origin], e.Hash, positionOf(e))
+		}
+	}
+
+	add := func(origin string, erased manifest.Erased) {
+		for hash, at := range erased {
+			if !manifest.Covers(known[origin], hash, shard.Position(at)) {
+				lacked = append(lacked, api.Erasure{Hash: hash, Epoch: at.Epoch, LSN: at.LSN, Cluster: origin})
+			}
+		}
+	}
+	add(m.Incarnation, m.Erased)
+	for origin, erased := range m.Inherited {
+		add(origin, erased)
+	}
+
+	return lacked
+}
+
+func positionOf(e api.Erasure) shard.Position { return shard.Position{Epoch: e.Epoch, LSN: e.LSN} }
 
 // isErased reports whether a line has a version of a user that must not be restored.
 func isErased(plan Plan, line api.FeedLine) bool {

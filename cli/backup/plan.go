@@ -210,7 +210,8 @@ func pinned(plan Plan, text string) (Plan, error) {
 
 // checksum covers everything that determines a plan's state.
 func checksum(plan Plan) uint32 {
-	state := fmt.Appendln(nil, plan.Manifest.Incarnation, TimeOf(plan).UnixMilli(), plan.At.IsZero(), plan.Range.Spans)
+	spans := manifest.OriginalSpans(plan.Range.Spans)
+	state := fmt.Appendln(nil, plan.Manifest.Incarnation, TimeOf(plan).UnixMilli(), plan.At.IsZero(), spans)
 	if len(plan.Lines) > 0 {
 		state = fmt.Append(state, plan.Lines)
 	}

@@ -67,6 +67,7 @@ type run struct {
 	erasuresDue    bool                   // the backup has caught up since it last read the erasures
 	erasuresRead   map[int]shard.Position // by shard: the last erasure that this run has read
 	erasuresFailed bool
+	scrub          scrub
 
 	users   uint64       // number of users in the cluster when this run began to copy
 	copying map[int]bool // the shards that this run has copied, or is copying
@@ -84,6 +85,7 @@ func Take(ctx context.Context, gateway httpapi.Client, o Options, display progre
 	r := run{Options: o, gateway: gateway, display: display, dir: dir.Root, writer: directory.NewWriter(dir.Root, m),
 		committedAt: time.Now()}
 	defer directory.CloseWriter(&r.writer)
+	defer stopScrub(&r)
 
 	if !needsCopy(&r) {
 		_ = directory.RemoveNext(dir.Root) // if this fails, the next run tries again
@@ -106,6 +108,9 @@ func Take(ctx context.Context, gateway httpapi.Client, o Options, display progre
 		missed := recordErasures(ctx, &r, o.Wait)
 		failure := commit(&r, cutoff(&r))
 		err = cmp.Or(fail(&r, failure), outcome(r, missed, false))
+	}
+	if r.connected && !r.failed {
+		err = cmp.Or(err, finishScrubs(ctx, &r))
 	}
 	r.Manifest = r.writer.Manifest
 
@@ -207,6 +212,7 @@ func renew(ctx context.Context, r *run) error {
 		}
 		cancel()
 	}
+	stopScrub(&next)
 	if err == nil {
 		err = checkCluster(r, next.writer.Manifest.Incarnation, len(start))
 	}

@@ -117,6 +117,8 @@ func resume(dir *os.Root) (manifest.Manifest, error) {
 		return m, nil
 	}
 
+	Discard(dir)
+
 	// Verify the files that this run will extend, because lines appended to a corrupt file could never be restored.
 	for _, f := range m.Current {
 		err = errors.Join(err, CheckFile(dir, f))

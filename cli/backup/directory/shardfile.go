@@ -18,6 +18,8 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+var errAltered = errors.New("altered: its checksum does not match")
+
 // appender appends to the files in one directory. It is not safe for concurrent use.
 type appender struct {
 	dir     *os.Root
@@ -115,7 +117,7 @@ func CheckFile(dir *os.Root, f manifest.File) error {
 	case err != nil:
 		return Corrupt(dir, f, err)
 	case sum.Sum32() != f.CRC:
-		return Corrupt(dir, f, errors.New("altered: its checksum does not match"))
+		return Corrupt(dir, f, errAltered)
 	}
 
 	return nil
@@ -133,34 +135,60 @@ func LinesOf(dir *os.Root, f manifest.File, run Run) iter.Seq2[api.FeedLine, err
 			return
 		}
 
-		file, err := openShard(dir, f)
+		in, err := openLines(dir, f, run)
 		if err != nil {
 			yield(api.FeedLine{}, err)
 			return
 		}
-		defer file.Close()
+		defer closeLines(in)
 
-		committed := bufio.NewReader(io.NewSectionReader(file, run.Offset, run.Bytes))
-		decoder, _ := zstd.NewReader(committed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
-		defer decoder.Close() // not nil, because NewReader fails only for invalid options
-
-		in := bufio.NewReaderSize(decoder, api.MaxFeedLineBytes)
 		for i := range run.Lines {
-			var line api.FeedLine
-			text, err := in.ReadSlice('\n')
-			if err == nil {
-				line, err = api.DecodeFeedLine(text)
-			}
-			if err != nil {
-				yield(line, Corrupt(dir, f, fmt.Errorf("line %d: %w", run.After+i+1, err)))
-				return
-			}
-
-			if !yield(line, nil) {
+			line, _, err := readLine(in, run.After+i+1)
+			if !yield(line, err) || err != nil {
 				return
 			}
 		}
 	}
+}
+
+// lineReader reads the lines of a run.
+type lineReader struct {
+	dir     *os.Root
+	f       manifest.File
+	file    *os.File
+	decoder *zstd.Decoder
+	text    *bufio.Reader
+}
+
+func openLines(dir *os.Root, f manifest.File, run Run) (lineReader, error) {
+	file, err := openShard(dir, f)
+	if err != nil {
+		return lineReader{}, err
+	}
+
+	// NewReader fails only for invalid options.
+	committed := bufio.NewReader(io.NewSectionReader(file, run.Offset, run.Bytes))
+	decoder, _ := zstd.NewReader(committed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+
+	return lineReader{dir, f, file, decoder, bufio.NewReaderSize(decoder, api.MaxFeedLineBytes)}, nil
+}
+
+// readLine returns the next line, which has the given number, and its text. That is valid until the next call.
+func readLine(in lineReader, number int64) (line api.FeedLine, text []byte, err error) {
+	text, err = in.text.ReadSlice('\n')
+	if err == nil {
+		line, err = api.DecodeFeedLine(text)
+	}
+	if err != nil {
+		err = Corrupt(in.dir, in.f, fmt.Errorf("line %d: %w", number, err))
+	}
+
+	return line, text, err
+}
+
+func closeLines(in lineReader) {
+	in.decoder.Close()
+	_ = in.file.Close() // it was only read
 }
 
 // openShard opens a file for reading. A missing file is corrupt, unless the manifest has dropped it in the meantime.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tandem/cli/backup/manifest"
+	"tandem/shard"
 	"tandem/wire/api"
 )
 
@@ -47,6 +48,12 @@ func Add(w *Writer, line api.FeedLine, text []byte, at time.Time) error {
 		return err
 	}
 
+	if line.Erased {
+		w.Manifest, _ = manifest.RecordErasure(w.Manifest, s, shard.ErasureHash(line.User.ID), positionOf(line))
+	}
+	if hasErasedValues(w.Manifest.Erased, line) { // the list of erasures can be ahead of the feed
+		text = withoutValues(line)
+	}
 	if line.User.Attributes != nil {
 		w.Manifest.Attributes = manifest.SomeAttributes
 	}
@@ -125,6 +132,9 @@ func Commit(w *Writer) error {
 
 	return err
 }
+
+// IsTidy reports whether the last commit has deleted all files that it no longer lists. Readers postpone that.
+func IsTidy(w *Writer) bool { return !w.untidy }
 
 // CloseWriter closes the files and removes their uncommitted data, which frees space in case the disk is full.
 func CloseWriter(w *Writer) {
@@ -212,20 +222,25 @@ func OpenNext(dir *os.Root) (*os.Root, manifest.Manifest, error) {
 		_ = next.Close() // it is incomplete, as after a crash in MoveNext
 	}
 
-	err := RemoveNext(dir)
-	if err == nil {
-		err = dir.Mkdir(nextName, 0o700)
-	}
-	if err == nil {
-		err = inherit(dir, nextName)
-	}
-	if err != nil {
-		return nil, manifest.Manifest{}, err
-	}
-
-	next, err := dir.OpenRoot(nextName)
+	next, err := openEmpty(dir, nextName)
 
 	return next, manifest.Manifest{}, err
+}
+
+// openEmpty makes and opens a subdirectory, in place of any with that name.
+func openEmpty(dir *os.Root, name string) (*os.Root, error) {
+	err := dir.RemoveAll(name)
+	if err == nil {
+		err = dir.Mkdir(name, 0o700)
+	}
+	if err == nil {
+		err = inherit(dir, name)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	return dir.OpenRoot(name)
 }
 
 // MoveNext moves each file of the new copy up into the directory, under the name of its counterpart in to. The files

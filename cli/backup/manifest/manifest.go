@@ -30,6 +30,10 @@ type Manifest struct {
 	// Erased only grows, even if a recovered cluster has lost some of its erasures.
 	Erased Erased `json:"erased,omitempty"`
 
+	// Inherited has the erasures that a restore has passed on to the cluster, by the incarnation that made them. They
+	// cover no line. An earlier release drops them, and the next run of this one reads them again.
+	Inherited map[string]Erased `json:"inherited,omitempty"`
+
 	// Attributes decides the format. Unless it is SomeAttributes, the lines of an old backup may still have some.
 	Attributes string `json:"attributes,omitempty"`
 }
@@ -44,7 +48,7 @@ const (
 // followed. If it has no bytes, the file need not exist on disk.
 type File struct {
 	Shard int `json:"shard"`
-	Copy  int `json:"copy"` // which copy of the shard this is, from 1; each gap starts a new copy
+	Copy  int `json:"copy"` // which copy of the shard this is, from 1; each gap starts a new copy. See also Rewritten.
 
 	Bytes     int64  `json:"bytes"`
 	CRC       uint32 `json:"crc32c"`
@@ -54,6 +58,11 @@ type File struct {
 	Changed time.Time `json:"changed,omitzero"` // when the file got its first event, if that is known
 
 	Misdated []Misdated `json:"misdated,omitempty"` // in the order of the lines
+
+	// Scrubbed means that no line has values that Manifest.Erased covers. An earlier release drops it when it extends the
+	// backup, which only causes another search. Tried means that this run has begun one since the shard's last erasure.
+	Scrubbed bool `json:"scrubbed,omitzero"`
+	Tried    bool `json:"-"`
 }
 
 // Range is a period in which every shard can be restored to any moment. Both ends are included.
@@ -83,7 +92,7 @@ func IsFileName(name string) bool { return fileName.MatchString(name) }
 func New(incarnation string, shards int) Manifest {
 	m := Manifest{Incarnation: incarnation, Current: make([]File, shards), Attributes: NoAttributes}
 	for s := range m.Current {
-		m.Current[s] = File{Shard: s, Copy: 1}
+		m.Current[s] = File{Shard: s, Copy: 1, Scrubbed: true}
 	}
 
 	return m
@@ -123,7 +132,7 @@ func Reset(m Manifest, shard int) Manifest {
 	if n := len(m.Ranges); n > 0 && m.Ranges[n-1].Spans[shard].Copy == old.Copy {
 		m.Earlier = append(m.Earlier, old)
 	}
-	m.Current[shard] = File{Shard: shard, Copy: old.Copy + 1}
+	m.Current[shard] = File{Shard: shard, Copy: old.Copy + 1, Scrubbed: true}
 	m.Open = false
 
 	return m

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"tandem/shard"
 )
 
 // ErrNoRange means that a backup has nothing to restore yet.
@@ -87,8 +89,19 @@ func Continue(m, next Manifest, start []Span) Manifest {
 	spans := make([]Span, len(m.Current))
 	m.Earlier = append(m.Earlier, m.Current...)
 
+	// Each feed may have seen erasures that the other has not, and a hash does not tell its shard.
+	for hash, at := range next.Erased {
+		if !Covers(m.Erased, hash, shard.Position(at)) {
+			m.Erased, _ = Erase(m.Erased, hash, shard.Position(at))
+			for i := range m.Earlier {
+				m.Earlier[i].Scrubbed, m.Earlier[i].Tried = false, false
+			}
+		}
+	}
+
 	for s, f := range next.Current {
 		f.Copy = m.Current[s].Copy + 1
+		f.Scrubbed, f.Tried = len(m.Erased) == 0, false
 		if !f.Changed.IsZero() { // or a copy that takes longer than the time to keep would be due again at once
 			f.Changed = seam
 		}
