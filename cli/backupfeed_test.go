@@ -23,7 +23,10 @@ import (
 	"tandem/wire/api"
 )
 
-const mockShards = 4
+const (
+	mockShards      = 4
+	mockIncarnation = "00000000-0000-4000-8000-000000000001"
+)
 
 // mockEpoch is second 0 of the scripted feeds.
 var mockEpoch = time.Date(2026, 1, 5, 9, 0, 0, 0, time.UTC)
@@ -50,12 +53,13 @@ type mockFeed struct {
 	unique      []string
 	erasures    map[int][]api.Erasure // by shard
 	refusal     http.HandlerFunc      // if set, it responds instead of the list of erasures
+	addProblem  string                // the code with which adding erasures fails
 	since       []string              // the resume token that each connection requested
 }
 
 func newMockFeed(t *testing.T) *mockFeed {
 	f := &mockFeed{t: t, dir: filepath.Join(t.TempDir(), "my backups", "today"), scripts: make(chan string, 16),
-		shards: mockShards, incarnation: "first", indexed: api.FormatUniqueFields(nil)}
+		shards: mockShards, incarnation: mockIncarnation, indexed: api.FormatUniqueFields(nil)}
 
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != api.FeedPath {

@@ -25,6 +25,11 @@ func (f *mockFeed) serveErasures(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 
+	if r.Method == http.MethodPost {
+		http.Error(w, `{"code":"`+f.addProblem+`","detail":"refused"}`, api.CodeStatuses[f.addProblem])
+		return
+	}
+
 	var after shard.Position
 	_, _ = fmt.Sscanf(r.URL.Query().Get("after"), "%d.%d", &after.Epoch, &after.LSN)
 	s, _ := strconv.Atoi(r.URL.Query().Get("shard"))
@@ -195,4 +200,27 @@ func TestFollowingBackupCommitsErasuresWithTheirTime(t *testing.T) {
 	if err := process.Wait(); err != nil || !strings.Contains(out.String(), "warning: cannot read the cluster's erasures") {
 		t.Errorf("got %v, want a warning and success:\n%s", err, out)
 	}
+}
+
+func TestRestoreNeedsTheClusterToTakeItsErasures(t *testing.T) {
+	t.Parallel()
+	f, cluster, target := newMockFeed(t), newMockFeed(t), newRig(t, ample, ample)
+	f.backUp(f.users("copy", 0, 0, 3, "old") + f.erase(5, 0, 1) + caughtUp(10))
+	cluster.incarnation, cluster.addProblem = "second", api.CodeForbidden
+	gateway := "--gateway=" + target.withErasuresOf(cluster)
+
+	expectRun(t, 1, "must first take the backup's erasures", "restore", f.dir, gateway)
+	expectRun(t, 1, "must first take the backup's erasures", "restore", f.dir, gateway, "--overwrite")
+	expectRun(t, 0, "2 users would be created", "restore", f.dir, gateway, "--overwrite", "--dry-run")
+	target.expectNames(t, map[string]int{})
+
+	cluster.addProblem = api.CodeMethodNotAllowed // as in v0.11.0
+	expectRun(t, 0, "warning: the cluster is not upgraded", "restore", f.dir, gateway)
+
+	// A cluster that has the erasures needs no such token.
+	cluster.addProblem, cluster.erasures = api.CodeForbidden, f.erasures
+	for _, list := range cluster.erasures {
+		list[0].Cluster = f.incarnation
+	}
+	expectRun(t, 0, "2 were as in the backup", "restore", f.dir, gateway, "--overwrite")
 }

@@ -42,14 +42,27 @@ func TestErasedUserStaysErased(t *testing.T) {
 	c.putWhole("ada", "new@e", 1, "")
 	c.mustTandem("backup", dir)
 
-	// The new cluster knows nothing of them.
 	fresh := startPlan(t, planTest(t, 3))
 	fresh.eventually(http.StatusOK, "GET", "/api/user/count", "")
 	expect(fresh, "2 users left out as erased", "restore", dir, at)
+	expect(fresh, "2 users left out as erased", "restore", older, "--overwrite")
 	expect(fresh, "1 user created, 0 changed", "restore", dir, "--overwrite")
 	if got, want := fresh.exportedUsers(), c.exportedUsers(); len(got) != 2 || !slices.Equal(got, want) {
 		t.Errorf("got the users %q, want %q", got, want)
 	}
+
+	// A backup of the new cluster passes the erasures on, and has the new user with an erased id.
+	second, plan := t.TempDir(), planTest(t, 3)
+	plan.Shards = 5
+	fresh.mustTandem("backup", second)
+	third := startPlan(t, plan)
+	third.eventually(http.StatusOK, "GET", "/api/user/count", "")
+	expect(third, "2 users restored and verified", "restore", second)
+	expect(third, "2 users restored and verified", "restore", second, "--resume")
+	expect(third, "2 were as in the backup", "restore", second, "--overwrite", "--prune")
+	expect(third, "1 user left out as erased", "restore", older, "--overwrite", "--id", "eve")
+	expect(third, "2 users left out as erased", "restore", older, "--overwrite")
+	third.expectWhole("ada", "new@e", "")
 
 	// Its own erasure holds against the backup of the first cluster.
 	expect(fresh, "erased bob", "user", "erase", "bob")

@@ -12,44 +12,72 @@ import (
 	"tandem/cli/backup"
 	"tandem/client/httpapi"
 	"tandem/shard"
+	"tandem/wire/api"
 )
 
-// withClusterErasures returns the job's plan without the users that the cluster has erased, of which an older backup
-// cannot know. With a selection it reads only the selected users' shards, because others need not be available.
+// withClusterErasures returns the job's plan without the users whose erasures the cluster has, of which an older backup
+// cannot know. Unless it is a dry run, it gives another cluster than the backup's the erasures that it lacks.
 func withClusterErasures(ctx context.Context, j job) (backup.Plan, error) {
-	gateway := httpapi.WithContext(ctx, j.gateway)
+	pages, isOwn, err := readErasures(ctx, j)
+	plan := backup.WithErasures(j.plan, pages)
+	if err != nil || isOwn || j.flags.DryRun {
+		return plan, err
+	}
+
+	err = httpapi.AddErasures(httpapi.WithContext(ctx, j.gateway), backup.LackedErasures(plan.Manifest, pages))
+	switch code := httpapi.ProblemOf(err).Code; {
+	case code == api.CodeMethodNotAllowed, code == api.CodeChangeRefused: // no token or retry would help
+		fmt.Fprintln(j.Log, "warning: the cluster is not upgraded and cannot take the backup's erasures, so an older "+
+			"backup or an import can bring erased users back")
+	case err != nil:
+		return plan, fmt.Errorf("no user was written, because the cluster must first take the backup's erasures: %w", err)
+	}
+
+	return plan, nil
+}
+
+// readErasures returns the cluster's erasures by shard, and whether the backup is its own. With a selection it reads
+// only the shards that it needs, because others need not be available. After an error, it returns what it has read.
+func readErasures(ctx context.Context, j job) (pages map[int]api.ErasurePage, isOwn bool, err error) {
+	gateway, m := httpapi.WithContext(ctx, j.gateway), j.plan.Manifest
 
 	// Any shard tells the cluster's number of shards. If that is the backup's, this one has a selected user.
 	first := 0
 	if len(j.plan.IDs) > 0 {
 		first = backup.ShardOf(j.plan, j.plan.IDs[0])
 	}
-	pages, err := httpapi.ReadErasures(gateway, map[int]shard.Position{first: {}})
+	pages, err = httpapi.ReadErasures(gateway, map[int]shard.Position{first: {}})
 	if httpapi.StatusOf(err) == http.StatusBadRequest { // the cluster has fewer shards
 		first = 0
 		pages, err = httpapi.ReadErasures(gateway, map[int]shard.Position{first: {}})
 	}
-	plan := backup.WithErasures(j.plan, pages)
+	isOwn = pages[first].Incarnation == m.Incarnation
 
-	if count := pages[first].Shards; err == nil {
+	if layout := (shard.Layout{Shards: pages[first].Shards}); err == nil {
 		others := map[int]shard.Position{}
-		for _, id := range plan.IDs {
-			s, _ := shard.ShardOf(shard.Layout{Shards: count}, id)
+		for _, id := range j.plan.IDs {
+			s, _ := shard.ShardOf(layout, id)
 			others[s] = shard.Position{}
+			if !isOwn { // an inherited erasure is in the shard of its hash
+				s, _ = shard.ShardOf(layout, shard.ErasureHash(id))
+				others[s] = shard.Position{}
+			}
 		}
-		for s := 0; s < count && plan.IDs == nil; s++ {
+		needsAll := j.plan.IDs == nil || !isOwn && len(m.Erased)+len(m.Inherited) > 0
+		for s := 0; s < layout.Shards && needsAll; s++ {
 			others[s] = shard.Position{}
 		}
 		delete(others, first)
 
-		pages, err = httpapi.ReadErasures(gateway, others)
-		plan = backup.WithErasures(plan, pages)
+		var more map[int]api.ErasurePage
+		more, err = httpapi.ReadErasures(gateway, others)
+		maps.Copy(pages, more)
 	}
 	if err != nil {
-		return plan, fmt.Errorf("the cluster's erasures cannot be read: %w", err)
+		err = fmt.Errorf("the cluster's erasures cannot be read: %w", err)
 	}
 
-	return plan, nil
+	return pages, isOwn, err
 }
 
 // lastLook is how long a run that has failed, or was told to stop, still waits for the cluster's erasures.
@@ -67,7 +95,8 @@ func eraseAgain(ctx context.Context, j job, failure error) error {
 		defer cancel()
 	}
 
-	later, err := withClusterErasures(reading, j)
+	pages, _, err := readErasures(reading, j)
+	later := backup.WithErasures(j.plan, pages)
 	if err != nil && failure == nil {
 		failure = fmt.Errorf("%w; if a user was erased during this run, erase it again", err)
 	}
