@@ -50,8 +50,8 @@ func EndOf(page api.ErasurePage, from shard.Position) shard.Position {
 	return from
 }
 
-// ReadErasures returns the erasures that follow a position in each of some shards, as one page for each shard. After an
-// error, the pages have what was read until then.
+// ReadErasures returns the erasures that follow a position in each of some shards, as one page for each shard. Its
+// Erasures include the inherited ones. After an error, the pages have what was read until then.
 func ReadErasures(c Client, after map[int]shard.Position) (map[int]api.ErasurePage, error) {
 	shards := slices.Sorted(maps.Keys(after))
 	pages := make([]api.ErasurePage, len(shards))
@@ -112,7 +112,8 @@ func joinErasures(all *api.ErasurePage, body []byte) (next string, _ error) {
 		return "", errors.New("the gateway has changed its cluster")
 	}
 	all.Incarnation, all.Shards = page.Incarnation, page.Shards
-	all.Erasures, all.End = append(all.Erasures, page.Erasures...), cmp.Or(page.End, all.End)
+	all.Erasures = append(append(all.Erasures, page.Inherited...), page.Erasures...)
+	all.End = cmp.Or(page.End, all.End)
 
 	return page.Next, nil
 }

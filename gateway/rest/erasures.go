@@ -120,11 +120,12 @@ func serveErasures(service *Service, c *call) response {
 	cluster := uuid.UUID(service.Router.Views.Load().Cluster)
 	page := api.ErasurePage{Incarnation: cluster.String(), Shards: len(set.Views), Erasures: []api.Erasure{}}
 	for _, r := range records {
-		e := api.Erasure{Hash: r.Name, Epoch: r.Epoch, LSN: r.LSN}
 		if origin, isInherited := shard.OriginOf(&r); isInherited {
-			e = api.Erasure{Hash: r.Name, Cluster: origin.Cluster.String(), Epoch: origin.Epoch, LSN: origin.LSN}
+			page.Inherited = append(page.Inherited,
+				api.Erasure{Hash: r.Name, Cluster: origin.Cluster.String(), Epoch: origin.Epoch, LSN: origin.LSN})
+		} else {
+			page.Erasures = append(page.Erasures, api.Erasure{Hash: r.Name, Epoch: r.Epoch, LSN: r.LSN})
 		}
-		page.Erasures = append(page.Erasures, e)
 	}
 	if len(records) > 0 {
 		last := records[len(records)-1]

@@ -14,6 +14,9 @@ type ErasurePage struct {
 	Erasures    []Erasure `json:"erasures"`       // in log order
 	Next        string    `json:"next,omitempty"` // the parameter "after" for the next page
 	End         string    `json:"end,omitempty"`  // likewise for later erasures, unless the page is empty
+
+	// Inherited has the erasures with a Cluster. A reader that took them for this cluster's would erase other users.
+	Inherited []Erasure `json:"inherited,omitempty"`
 }
 
 // Erasure covers the versions of one user id up to a position in the log of its shard.
