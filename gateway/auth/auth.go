@@ -94,8 +94,9 @@ type Decision struct {
 	Detail, Challenge string
 }
 
-// Decide checks the result of a Lookup against the role that a request needs.
-func Decide(t Token, lookupErr error, needed int) Decision {
+// Decide checks the result of a Lookup against the role that a request needs. One that erases also needs that
+// permission.
+func Decide(t Token, lookupErr error, needed int, erases bool) Decision {
 	if lookupErr != nil {
 		return Decision{
 			Status:    http.StatusUnauthorized,
@@ -103,7 +104,7 @@ func Decide(t Token, lookupErr error, needed int) Decision {
 			Challenge: `Bearer realm="tandem", error="invalid_token"`,
 		}
 	}
-	if t.role >= needed {
+	if t.role >= needed && (t.erase || !erases) {
 		return Decision{}
 	}
 
@@ -111,11 +112,15 @@ func Decide(t Token, lookupErr error, needed int) Decision {
 	if t.role != None {
 		has = "the role " + Roles[t.role]
 	}
+	scope := Roles[needed]
+	if erases {
+		scope += "+erase"
+	}
 
 	return Decision{
 		Status:    http.StatusForbidden,
-		Detail:    fmt.Sprintf("the token %s has %s, but this request needs %s", t.Name, has, Roles[needed]),
-		Challenge: `Bearer realm="tandem", error="insufficient_scope", scope="` + Roles[needed] + `"`,
+		Detail:    fmt.Sprintf("the token %s has %s, but this request needs %s", t.Name, has, scope),
+		Challenge: `Bearer realm="tandem", error="insufficient_scope", scope="` + scope + `"`,
 	}
 }
 

@@ -90,7 +90,7 @@ func roleWords(claims map[string]any, name string, roleMap map[string]string) []
 func CheckRoleMap(roleMap map[string]string) error {
 	for value, role := range roleMap {
 		if value == "" || parseGrant(role) == noGrant {
-			return fmt.Errorf("%w: --jwt-role-map: expected VALUE=ROLE with private or the role %s, found %q",
+			return fmt.Errorf("%w: --jwt-role-map: expected VALUE=ROLE with private, erase or the role %s, found %q",
 				proc.ErrSettings, grantNames, value+"="+role)
 		}
 	}

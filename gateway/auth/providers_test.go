@@ -223,8 +223,8 @@ func TestOnlyZITADELsObjectGrantsRoles(t *testing.T) {
 		value object
 		want  grant
 	}{
-		{zitadel, object{"read": granted, "private": granted}, grant{Read, true}},
-		{"urn:zitadel:iam:org:project:roles", object{"write": granted}, grant{Write, false}},
+		{zitadel, object{"read": granted, "private": granted}, grant{Read, true, false}},
+		{"urn:zitadel:iam:org:project:roles", object{"write": granted}, grant{Write, false, false}},
 		{zitadel, object{"admin": false, "write": object{}, "read": nil}, noGrant},
 		{"roles", object{"admin": false, "write": true, "read": object{"enabled": "no"}}, noGrant},
 		{"resource_access", object{"admin": object{"roles": []any{"read"}}}, noGrant},

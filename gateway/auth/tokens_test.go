@@ -86,15 +86,18 @@ func TestTokenFileAsWindowsSavesIt(t *testing.T) {
 }
 
 func TestMissingRoleNamesTheSettings(t *testing.T) {
-	if got := Decide(Token{Name: "ada", grant: noGrant}, nil, 0); !strings.Contains(got.Detail, "--jwt-role-map") {
+	if got := Decide(Token{Name: "ada", grant: noGrant}, nil, 0, false); !strings.Contains(got.Detail, "--jwt-role-map") {
 		t.Errorf("got %+v", got)
 	}
 }
 
-func TestPrivatePermission(t *testing.T) {
-	for word, want := range map[string]grant{"monitor": {Monitor, false}, "write": {Write, false},
-		"read+private": {Read, true}, "write+private": {Write, true}, "admin": {Admin, true}, "private": {None, true},
-		"monitor+private": noGrant, "+private": noGrant, "other+private": noGrant, "write+": noGrant} {
+func TestPermissions(t *testing.T) {
+	for word, want := range map[string]grant{"monitor": {Monitor, false, false}, "write": {Write, false, false},
+		"read+private": {Read, true, false}, "write+private": {Write, true, false}, "admin": {Admin, true, true}, "private": {None, true, false},
+		"monitor+private": noGrant, "+private": noGrant, "other+private": noGrant, "write+": noGrant,
+		"write+erase": {Write, false, true}, "write+private+erase": {Write, true, true}, "erase": {None, false, true},
+		"write+erase+private": {Write, true, true}, "erase+write": {Write, false, true}, "private+erase": {None, true, true},
+		"admin+erase": {Admin, true, true}, "read+erase": noGrant, "read+admin": noGrant, "write+erase+other": noGrant} {
 		all, err := parseTokens(hashed("t") + " " + word + " shop")
 		token, _ := findToken(all, "t", time.Now())
 		if (err != nil) != (want.role == None) || err == nil && token.grant != want {
@@ -105,8 +108,9 @@ func TestPrivatePermission(t *testing.T) {
 		}
 	}
 
-	roleMap := map[string]string{"users": "write", "secrets": "private"}
-	for scope, want := range map[string]grant{"secrets users": {Write, true}, "users private": {Write, false}} {
+	roleMap := map[string]string{"users": "write", "secrets": "private", "forget": "erase"}
+	for scope, want := range map[string]grant{"secrets users": {Write, true, false}, "users private": {Write, false, false},
+		"forget users": {Write, false, true}, "users erase": {Write, false, false}} {
 		if got := parseGrant(roleWords(map[string]any{"scope": scope}, "scope", roleMap)...); got != want || CheckRoleMap(roleMap) != nil {
 			t.Errorf("%s: %+v", scope, got)
 		}

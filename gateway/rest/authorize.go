@@ -52,10 +52,15 @@ func requiredRole(config Config, method, path string) int {
 		return auth.Monitor
 	case isRead(method) && (strings.HasPrefix(path, usersPath) || path == api.PrivatePath || path == api.ErasuresPath):
 		return auth.Read
-	case strings.HasPrefix(path, usersPath):
+	case strings.HasPrefix(path, usersPath), isErasure(method, path):
 		return auth.Write
 	}
 	return auth.Admin
+}
+
+// isErasure reports whether a request erases a user, and so needs the permission erase beside its role.
+func isErasure(method, path string) bool {
+	return method == http.MethodPut && strings.HasPrefix(path, api.ErasuresPath+"/")
 }
 
 // Authorize is middleware that rejects requests without a token of the required role. If lookup is nil, the gateway
@@ -83,7 +88,7 @@ func Authorize(service *Service, lookup auth.Lookup, next http.Handler) http.Han
 		if present {
 			var err error
 			token, err = lookup(secret)
-			decision = auth.Decide(token, err, role)
+			decision = auth.Decide(token, err, role, isErasure(r.Method, r.URL.Path))
 		}
 
 		// A browser sends stored Basic credentials automatically, even with a request that another site's page makes.

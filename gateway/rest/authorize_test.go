@@ -52,6 +52,14 @@ func TestJWTs(t *testing.T) {
 	sources := auth.Config{JWTKeys: file, JWTAudience: "tandem", JWTIssuer: "https://login.example", JWTRoles: "roles"}
 	w := &Service{HasKeys: make(chan struct{}), Metrics: metrics.New(), Log: logger}
 	handler := guarded(t, w, sources, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(299) }))
+	for roles, want := range map[string]int{"write erase": 299, "admin": 299, "write private": 403, "read erase": 403} {
+		request, answer := httptest.NewRequest("PUT", "/admin/erasures/ada", nil), httptest.NewRecorder()
+		request.Header.Set("Authorization", "Bearer "+signJWT(t, jwt.MapClaims{"roles": roles}))
+		handler.ServeHTTP(answer, request)
+		if answer.Code != want || want == 403 && !strings.Contains(answer.Body.String(), "needs write+erase") {
+			t.Errorf("an erasure with the roles %s: %d %s, expected %d", roles, answer.Code, answer.Body, want)
+		}
+	}
 	for i, c := range []struct {
 		sent   string
 		want   int
@@ -136,7 +144,8 @@ var minRoles = map[string]string{
 	"GET /admin/indexes": "admin", "PUT /admin/indexes/{name}": "admin", "DELETE /admin/indexes/{name}": "admin",
 	"PUT /admin/unique/{field}": "admin", "DELETE /admin/unique/{field}": "admin",
 	"GET /admin/private": "read", "PUT /admin/private/{key}": "admin", "DELETE /admin/private/{key}": "admin",
-	"GET /admin/erasures": "read", "PUT /admin/erasures/{id}": "admin", "DELETE /admin/nodes/{name}": "admin",
+	"GET /admin/erasures": "read", "PUT /admin/erasures/{id}": "write", "POST /admin/erasures": "admin",
+	"PUT /admin/erasures": "admin", "DELETE /admin/erasures/{id}": "admin", "DELETE /admin/nodes/{name}": "admin",
 	"GET /api/users-by-id":            "read",
 	"POST /admin/init":                "admin",
 	"POST /admin/one-disk":            "admin",
@@ -170,7 +179,8 @@ func TestWhoMayCallWhat(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "tokens")
 	text := hashed("r") + " read reader\n" + hashed("w") + " write shop 9999-12-31\n" + hashed("a") + " admin ada\n" +
-		hashed("old") + " admin bob 2020-01-01\n" + hashed("m") + " monitor prometheus\n"
+		hashed("old") + " admin bob 2020-01-01\n" + hashed("m") + " monitor prometheus\n" +
+		hashed("e") + " write+erase accounts\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -190,7 +200,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 	asked := 0
 	for route, least := range minRoles {
 		method, path, _ := strings.Cut(route, " ")
-		for token, has := range map[string]int{"": -1, "wrong": -1, "old": -1, "m": 0, "r": 1, "w": 2, "a": 3} {
+		for token, has := range map[string]int{"": -1, "wrong": -1, "old": -1, "m": 0, "r": 1, "w": 2, "e": 2, "a": 3} {
 			for _, scheme := range []string{"Bearer", "Basic"} {
 				request, answer := httptest.NewRequest(method, path, nil), httptest.NewRecorder()
 				asked++ // a new address each time, to avoid the throttling of failed attempts
@@ -204,7 +214,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 				want, needs := 299, slices.Index(auth.Roles, least)
 				if needs >= 0 && has < 0 {
 					want = 401
-				} else if has < needs {
+				} else if has < needs || token == "w" && route == "PUT /admin/erasures/{id}" {
 					want = 403
 				}
 				handler.ServeHTTP(answer, request)
