@@ -32,7 +32,8 @@ type changesFlags struct {
 // Help returns the details that kong prints for the command.
 func (changesFlags) Help() string {
 	return "Prints the change feed, one JSON object per line, until it has caught up. It reconnects by itself, and " +
-		"prints no line twice. At the end it writes a resume token for --since to standard error. " +
+		`prints no line twice. An erasure is a delete with "erased":true. ` +
+		"At the end it writes a resume token for --since to standard error. " +
 		"A signal or a closed pipe interrupts it; after the latter, there is no token. " +
 		"Exit code: 0 caught up, or interrupted while following; 1 invalid request, a rejected API token, or the " +
 		"output failed; 2 a gap, or interrupted before catching up; 3 the gateway or a shard cannot be reached."

@@ -40,7 +40,9 @@ type sinkFlags struct {
 // Help returns the details that kong prints for the command.
 func (sinkFlags) Help() string {
 	return "Publishes each line of the change feed to Kafka, at least once, with the user's id as the key. It creates " +
-		"missing topics, resumes where it stopped, and runs until a signal. Run one sink per topic. Exit code: " +
+		"missing topics, resumes where it stopped, and runs until a signal. Run one sink per topic. " +
+		`An erasure is published as a delete with "erased":true, but Kafka keeps the user's earlier records until the ` +
+		"topic's retention ends, by default forever. Exit code: " +
 		"0 stopped by a signal, 1 rejected by the gateway or by Kafka, 3 Kafka cannot be reached at the start, " +
 		"4 a gap in the feed or a loss in the topic, 80 invalid flags."
 }

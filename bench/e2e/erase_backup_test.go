@@ -31,7 +31,7 @@ func TestErasedUserStaysErased(t *testing.T) {
 	c.mustTandem("user", "delete", "bob")
 	c.mustTandem("user", "delete", "eve")
 	expect(c, `{"id":"ada","erased":true,"existed":true}`+"\n"+`{"id":"eve","erased":true,"existed":false}`,
-		"user", "erase", "ada", "eve", "-o", "json")
+		"user", "erase", "--yes", "ada", "eve", "-o", "json")
 
 	// Only the cluster knows of the erasures so far.
 	expect(c, "2 users left out as erased", "restore", older, "--overwrite")
@@ -65,7 +65,7 @@ func TestErasedUserStaysErased(t *testing.T) {
 	third.expectWhole("ada", "new@e", "")
 
 	// Its own erasure holds against the backup of the first cluster.
-	expect(fresh, "erased bob", "user", "erase", "bob")
+	expect(fresh, "erased bob", "user", "erase", "--yes", "bob")
 	expect(fresh, "1 user left out as erased", "restore", dir, "--overwrite")
 	fresh.eventually(http.StatusNotFound, "GET", "/api/user/bob", "")
 }
@@ -87,7 +87,7 @@ func TestAnErasureDuringARestoreHolds(t *testing.T) {
 		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodPost {
 				first.Do(func() {
-					c.mustTandem("user", "erase", erased, reused)
+					c.mustTandem("user", "erase", "--yes", erased, reused)
 					c.putWhole(reused, "new@e", 1, "")
 				})
 			}

@@ -62,7 +62,7 @@ func TestAnErasureReachesEveryCopy(t *testing.T) {
 		}
 	}
 
-	c.mustTandem("user", "erase", "joan", "gone")
+	c.mustTandem("user", "erase", "--yes", "joan", "gone")
 	c.must(201, "POST", "/api/user", account("joan", "successor@x", ""))
 	checkResponses("before the purge")
 	c.expectPurge(2, "has no erased ones")

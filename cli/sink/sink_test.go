@@ -226,6 +226,23 @@ func TestResetAndCopy(t *testing.T) {
 	}
 }
 
+func TestErasureIsPassedOn(t *testing.T) {
+	t.Parallel()
+	const erasure = `{"op":"delete","shard":1,"epoch":1,"lsn":8,"time":"2027-01-05T09:30:00.123Z","user":{"id":"ada"},` +
+		`"erased":true}`
+	feed := &script{lines: []string{"", erasure, ""}}
+	feed.released.Store(int64(len(feed.lines)))
+	_, brokers := startFake(t)
+	r := newRig(t, feed, brokers)
+
+	r.start()
+	r.awaitPosition(len(feed.lines))
+
+	if got := r.events(); len(got) != 1 || string(got[0].Key) != "ada" || string(got[0].Value) != erasure {
+		t.Errorf("got %d records, want only the erasure, under the user's id: %+v", len(got), got)
+	}
+}
+
 func TestGapStopsTheSink(t *testing.T) {
 	t.Parallel()
 	feed := updates(10)
