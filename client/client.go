@@ -69,6 +69,9 @@ type transport interface {
 	// do runs a write other than a replace, or a get from opGet. It returns op.err if that is set.
 	do(ctx context.Context, op Op) (User, error)
 
+	// erase deletes and erases the user with a valid id.
+	erase(ctx context.Context, id string) error
+
 	// getAll returns the users that exist among up to api.MaxIDs valid ids, in their order.
 	getAll(ctx context.Context, ids []string) ([]User, error)
 

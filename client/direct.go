@@ -91,6 +91,11 @@ func (t directTransport) do(ctx context.Context, op Op) (user User, err error) {
 	return user, err
 }
 
+// erase fails, because the nodes accept an erasure only from a gateway.
+func (directTransport) erase(context.Context, string) error {
+	return Error{Class: ErrNeedsGateway, Detail: "an erasure needs a URL with http:// or https://"}
+}
+
 func (t directTransport) getAll(ctx context.Context, ids []string) (users []User, err error) {
 	held, w, err := take(ctx, t.life, bulkClaim(t.limits, t.limits.gets, len(ids)), maxQueueWait)
 	if err != nil {

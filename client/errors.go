@@ -33,7 +33,7 @@ var (
 	// ErrScanRefused means that a query with NoScan lacks an index. The error's detail says why.
 	ErrScanRefused = errors.New("scan refused")
 
-	// ErrDenied means that a gateway rejected the token, or that its role is too low.
+	// ErrDenied means that a gateway rejected the token, or that it lacks a role or a permission.
 	ErrDenied = errors.New("access denied")
 
 	// ErrUnavailable means that the cluster could not serve the request, in spite of retries.
@@ -143,6 +143,8 @@ func publicError(ctx, life context.Context, err error) error {
 		e.Class = ErrNotUnique
 	case problem.Code == api.CodeScanRefused:
 		e.Class = ErrScanRefused
+	case problem.Code == api.CodeChangeRefused: // an erasure before its protocol is active
+		e.Class = ErrInvalid
 	case e.Class == ErrPreconditionFailed && strings.HasPrefix(problem.Detail, api.ConditionParameter+":"):
 		e.Detail = problem.Detail
 	case e.Class == ErrPreconditionFailed:

@@ -40,6 +40,10 @@ type Change struct {
 	Shard int
 	Time  time.Time // of a write or a checkpoint
 
+	// Erased marks a Deleted that comes from [Client.Erase]: remove all that you have kept of the user, who may have been
+	// deleted earlier, or never have existed.
+	Erased bool
+
 	// For a checkpoint.
 
 	Token    string // store it together with the effects of the changes before it, and pass it as Feed.Since
@@ -77,5 +81,5 @@ func (c Client) Changes(ctx context.Context, feed Feed) iter.Seq2[Change, error]
 
 func changeOf(line api.FeedLine) Change {
 	return Change{Kind: ChangeKind(line.Op), User: userFromJSON(line.User, line.Meta), Shard: line.Shard,
-		Time: line.Time, Token: line.Token, CaughtUp: line.CaughtUp}
+		Time: line.Time, Erased: line.Erased, Token: line.Token, CaughtUp: line.CaughtUp}
 }

@@ -142,6 +142,13 @@ func (t restTransport) do(ctx context.Context, op Op) (User, error) {
 	return userFromJSON(user.User, user.Meta), err
 }
 
+func (t restTransport) erase(ctx context.Context, id string) error {
+	callCtx, release := untilClosed(ctx, t)
+	defer release()
+
+	return httpapi.EraseUser(httpapi.WithContext(callCtx, t.gateways), id)
+}
+
 // getAll uses the list's parameter id, because a gateway of v0.11.0 lacks /api/users-by-id. ids is never empty.
 func (t restTransport) getAll(ctx context.Context, ids []string) ([]User, error) {
 	page, _, err := t.query(ctx, url.Values{"id": ids}, wantPage)

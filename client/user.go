@@ -98,3 +98,17 @@ func (c Client) Delete(ctx context.Context, id string, condition ...Precondition
 
 	return publicError(ctx, c.life, err)
 }
+
+// Erase deletes a user for good, so that no restore or undo brings it back. It also succeeds if there is no such user,
+// because a backup may still have one. The token needs the permission erase. The direct transport fails with
+// [ErrNeedsGateway].
+//
+// Even without [ErrUncertain], a failure can leave the user deleted but not erased, so repeat the call until it
+// succeeds. [ErrExists] means that the id was created again between the two steps.
+func (c Client) Erase(ctx context.Context, id string) error {
+	if err := opGet(id).err; err != nil {
+		return err
+	}
+
+	return publicError(ctx, c.life, c.transport.erase(ctx, id))
+}

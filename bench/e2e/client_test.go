@@ -404,6 +404,48 @@ func TestClientTransportsAgree(t *testing.T) {
 	wantClass(t, errOf(client.Connect(ctx, urls["direct"]+"?shards=7", client.Options{})), client.ErrInvalid, "")
 }
 
+func TestClientErases(t *testing.T) {
+	t.Parallel()
+	plan := planTest(t, 3)
+	plan.Indexes = "email:unique"
+	ctx, urls := t.Context(), startPlan(t, plan).clientURLs()
+	rest := connect(t, urls["rest"], client.Options{})
+
+	token := "now"
+	erasedSince := func() (ids []string) {
+		for change, err := range rest.Changes(ctx, client.Feed{Since: token}) {
+			succeed(t, err)
+			if change.Kind == client.Checkpoint {
+				token = change.Token
+			} else if change.Erased && change.Kind == client.Deleted {
+				ids = append(ids, change.User.ID)
+			}
+		}
+		slices.Sort(ids)
+		return slices.Compact(ids) // a retry logs an erasure again
+	}
+	erasedSince()
+
+	wantClass(t, connect(t, urls["direct"], client.Options{}).Erase(ctx, "ada"), client.ErrNeedsGateway, "")
+	delete(urls, "direct")
+	for name, url := range urls {
+		plain := connect(t, url, client.Options{})
+		for _, c := range []*client.Client{plain, plain.WithPrivate()} {
+			succeed(t, errOf(c.Create(ctx, client.User{ID: "ada", Email: "ada@example.org"})))
+			succeed(t, errOf(c.Create(ctx, client.User{ID: "bob"})))
+			succeed(t, c.Delete(ctx, "bob"))
+			succeed(t, c.Erase(ctx, "ada"))
+			succeed(t, c.Erase(ctx, "nobody"))
+
+			wantClass(t, errOf(c.Get(ctx, "ada")), client.ErrNotFound, "")
+			wantClass(t, c.Erase(ctx, "../nodes"), client.ErrInvalid, "id")
+			if got := erasedSince(); !slices.Equal(got, []string{"ada", "nobody"}) {
+				t.Errorf("%s: the feed reports the erasures of %q, want ada and nobody", name, got)
+			}
+		}
+	}
+}
+
 func TestClientKeepsValuesUnique(t *testing.T) {
 	t.Parallel()
 	plan := planTest(t, 3)

@@ -75,6 +75,7 @@ def set_up() -> tuple[Accounts, providers.Providers]:
     program("setup")
     expect.assertRaises(ValueError, Accounts, Tandem(), "1")
 
+    expect.assertIn("logins", accounts.private_keys(client))
     expect.assertRaises(NotSetUp, providers.Providers, Accounts(client, "1"))
     expect.assertRaises(NotSetUp, billing.Seats, client)
     for line in f"{providers.__doc__}{organizations.__doc__}{billing.__doc__}".splitlines():
@@ -362,6 +363,23 @@ class Flows(unittest.TestCase):
             self.assertFalse(service.finish_reset(earlier, NEW))
             self.assertIsNone(service.log_in(email, NEW))
             self.assertTrue(service.finish_reset(reset_token(email), NEW))
+
+    def test_delete_account(self) -> None:
+        id, email = new_account()
+        session = must(service.log_in(email, OLD))
+        self.assertFalse(service.delete_account(id + ":made-up"))
+        client.patch(id, {"attributes": {"login_blocked": True}})
+        self.assertFalse(service.delete_account(session))
+        client.patch(id, {"attributes": {"login_blocked": None}})
+
+        def feed(since: str) -> list[Json]:
+            return list(map(json.loads, client.request("GET", "/api/user/changes?since=" + since).body.splitlines()))
+
+        before = feed("now")[-1]["token"]
+        self.assertTrue(service.delete_account(session))
+        self.assertIn(id, [line["user"]["id"] for line in feed(before) if line.get("erased")])
+        self.assertFalse(service.delete_account(session))
+        self.assertTrue(service.sign_up(email, "Ada", NEW))
 
     def test_undo(self) -> None:
         id, email = new_account()

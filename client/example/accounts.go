@@ -90,3 +90,23 @@ func (s service) updateProfile(ctx context.Context, token string, shown, edited 
 		return client.Patch{AttributeMap: map[string]any{"city": edited.City, "theme": edited.Theme}}, nil
 	})
 }
+
+// deleteAccount erases the owner of a session, which cannot be undone. A blocked account has no valid session, so it
+// cannot free its email and sign up again. After a failure the session may be gone, so the error names the id to erase.
+func (s service) deleteAccount(ctx context.Context, token string) error {
+	id := ownerOf(token)
+	err := s.change(ctx, id, func(_ account, private secrets) (client.Patch, error) {
+		if !s.admits(private, token) {
+			return client.Patch{}, errToken
+		}
+		return client.Patch{}, nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := s.users.Erase(ctx, id); err != nil {
+		return fmt.Errorf("erase %s: %w", id, err)
+	}
+
+	return nil
+}

@@ -39,6 +39,7 @@ func TestFlows(t *testing.T) {
 	t.Run("a blocked account asks for a reset", testBlockedReset)
 	t.Run("a lost response", testLostResponse)
 	t.Run("a reset overtakes a login", testOvertakenLogin)
+	t.Run("delete my account", testDeleteAccount)
 	t.Run("races and a kill", testRaces)
 }
 
@@ -162,6 +163,25 @@ func testBlockedReset(t *testing.T) {
 		t.Error("the password has changed")
 	}
 	f.resetToken() // the owner need not wait
+}
+
+func testDeleteAccount(t *testing.T) {
+	f, ctx := newFixture(t), t.Context()
+	f.expect("a made-up session", errToken, func() error { return f.deleteAccount(ctx, newToken(f.id)) })
+	f.must(func() error { return f.patch(map[string]any{"login_blocked": true}) })
+	f.expect("a blocked account", errToken, func() error { return f.deleteAccount(ctx, f.session) })
+	f.must(func() error { return f.patch(map[string]any{"login_blocked": nil}) })
+
+	var isErased atomic.Bool
+	watched := connect(t, func(r *http.Request) (*http.Response, error) {
+		isErased.CompareAndSwap(false, r.URL.Path == "/admin/erasures/"+f.id)
+		return http.DefaultTransport.RoundTrip(r)
+	})
+	f.must(func() error { return watched.deleteAccount(ctx, f.session) })
+	f.expectSession("the session of a deleted account", f.session, errToken)
+	if !isErased.Load() {
+		t.Error("the account was not erased")
+	}
 }
 
 func testLimits(t *testing.T) {

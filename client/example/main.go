@@ -160,7 +160,12 @@ func tour(ctx context.Context, s service, users cache) error {
 	if err := s.logOut(ctx, session); err != nil {
 		return fmt.Errorf("log out: %w", err)
 	}
-	if err := s.users.Delete(ctx, grace.ID); err != nil {
+
+	session, err = s.logIn(ctx, email, password)
+	if err != nil {
+		return fmt.Errorf("log in to delete the account: %w", err)
+	}
+	if err := s.deleteAccount(ctx, session); err != nil {
 		return fmt.Errorf("delete the account: %w", err)
 	}
 	fmt.Println("Logged in and out again, and deleted the account")

@@ -1,4 +1,4 @@
-// Shows each call of tandem.mjs. It leaves one user behind.
+// Shows the main calls of tandem.mjs. It leaves one user behind.
 import {randomUUID} from 'node:crypto';
 import {Tandem, quote} from './tandem.mjs';
 

@@ -159,6 +159,14 @@ export class Tandem {
   }
 
   /**
+   * Deletes a user for good, even one that was deleted earlier. After an error, repeat it. It cannot be undone.
+   * @param {string} id
+   */
+  async erase(id) {
+    await this.request('PUT', userPath(id, '/admin/erasures'));
+  }
+
+  /**
    * Runs up to 1,000 writes, each for another id, and returns their results. Check the status of each.
    * @param {Json[]} writes
    * @returns {Promise<Json[]>}
@@ -283,10 +291,10 @@ export class Tandem {
 }
 
 /** @param {string} id */
-function userPath(id) {
+function userPath(id, parent = USERS) {
   if (typeof id !== 'string') throw new TypeError(`an id must be a string, but its type is ${typeof id}`);
   if (!isId(id)) throw new TandemError(404, 'user_not_found', 'no user can have this id');
-  return `${USERS}/${id}`;
+  return `${parent}/${id}`;
 }
 
 /** @param {Record<string, string | null>} parameters */

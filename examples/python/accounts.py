@@ -10,11 +10,12 @@ Usage: python3 accounts.py COMMAND
   log-out TOKEN        ends the session
   begin-reset EMAIL    prints a reset token, which an application would mail
   finish-reset TOKEN   reads a new password, and ends all sessions
+  delete TOKEN         erases the session's account, which cannot be undone
 
 Environment:
 
   TANDEM_GATEWAY       one or more URLs, with commas; by default http://127.0.0.1:8080
-  TANDEM_TOKEN         if the gateway requires one: write+private, or admin for setup
+  TANDEM_TOKEN         if the gateway requires one: write+private+erase, or admin for setup
   TANDEM_TOKEN_FILE    a file with that token
   SSL_CERT_FILE        your own CA, for HTTPS
   SESSION_ERA          any text; give it a new value before you restore accounts, which would revive ended sessions
@@ -154,6 +155,15 @@ class Accounts:
 
         user = self.update(found, decide)
         return user is not None and user["attributes"].get("password") == hashed
+
+    def delete_account(self, token: str) -> bool:
+        """Erases the session's account, and returns whether the session was valid.
+
+        A blocked account has none, so it cannot free its email and sign up again.
+        """
+        if user := self.check_session(token):
+            self.tandem.erase(user["id"])
+        return user is not None
 
     # The flows above, and your own, are built from these steps. Their users include the secrets.
 
@@ -322,7 +332,7 @@ def confuses_look_alikes(tandem: Tandem) -> bool:
 
 
 def set_up(tandem: Tandem) -> None:
-    for key in sorted(PRIVATE):
+    for key in sorted(PRIVATE | {"logins"}):  # or any writer could plant a login before providers.py is set up
         tandem.request("PUT", "/admin/private/" + key)
     force = "?force=true" if confuses_look_alikes(tandem) else ""  # removes the option
     revision = tandem.request("PUT", "/admin/unique/email" + force).json()["revision"]
@@ -361,6 +371,8 @@ def run(tandem: Tandem, arguments: list[str]) -> str:
             if not accounts().finish_reset(token, read_password()):
                 sys.exit("the reset token is not valid")
             return "the password is changed, and all sessions have ended"
+        case ["delete", token]:
+            return "the account is erased" if accounts().delete_account(token) else sys.exit("the session is not valid")
     sys.exit(__doc__)
 
 

@@ -29,7 +29,7 @@ def apply(db: sqlite3.Connection, line: dict[str, Any]) -> None:
         case "copy" | "create" | "update":
             row = line | line["user"] | {"attributes": json.dumps(line["user"].get("attributes", {}))}
             db.execute("replace into users values (:id, :shard, :name, :email, :group, :attributes)", row)
-        case "delete":
+        case "delete":  # also an erasure, which can name a user that is not here
             db.execute("delete from users where id = :id", line["user"])
         case "reset":
             db.execute("delete from users where shard = :shard", line)
@@ -71,6 +71,7 @@ def read(db: sqlite3.Connection, gateway: str, follow: bool) -> bool:
 
 
 def mirror(db: sqlite3.Connection, follow: bool) -> None:
+    db.execute("pragma secure_delete = on")  # or an erased user's values would stay in the file's free space
     db.executescript(SCHEMA)
 
     reached, deadline = position(db), time.monotonic() + RETRY_FOR

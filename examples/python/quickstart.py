@@ -1,4 +1,4 @@
-"""Shows each call of tandem.py. It leaves one user behind."""
+"""Shows the main calls of tandem.py. It leaves one user behind."""
 import uuid
 
 from tandem import Tandem, quote

@@ -159,6 +159,10 @@ class Tandem:
                 return False
             raise
 
+    def erase(self, id: str) -> None:
+        """Deletes a user for good, even one that was deleted earlier. After an error, repeat it. It cannot be undone."""
+        self.request("PUT", _user_path(id, "/admin/erasures"))
+
     def batch(self, writes: list[Json]) -> list[Json]:
         """Runs up to 1,000 writes, each for another id, and returns their results. Check the status of each."""
         call, pending = self._begin(), writes
@@ -274,10 +278,10 @@ class Tandem:
         return response
 
 
-def _user_path(id: str) -> str:
+def _user_path(id: str, parent: str = USERS) -> str:
     if not is_id(id):
         raise TandemError(404, "user_not_found", "no user can have this id")
-    return f"{USERS}/{id}"
+    return f"{parent}/{id}"
 
 
 def _query(parameters: dict[str, str | None]) -> str:
