@@ -70,3 +70,16 @@ func TestErasuresOutlastSweepsAndRepairs(t *testing.T) {
 		t.Errorf("got %d users, want only the one who took an erased id", n)
 	}
 }
+
+// isErasedEvent reports whether a line of the feed has values that one of the cluster's erasures covers.
+func (c *testCluster) isErasedEvent(text string) bool {
+	line, err := api.DecodeFeedLine([]byte(text))
+	succeed(c.t, err)
+
+	var later api.ErasurePage
+	path := fmt.Sprintf("%s?shard=%d&after=%d.%d", api.ErasuresPath, line.Shard, line.Epoch, line.LSN)
+	succeed(c.t, json.Unmarshal([]byte(c.eventually(200, "GET", path, "").body), &later))
+
+	return line.Op != api.OpDelete &&
+		slices.ContainsFunc(later.Erasures, func(e api.Erasure) bool { return e.Hash == shard.ErasureHash(line.User.ID) })
+}

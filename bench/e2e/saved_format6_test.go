@@ -102,6 +102,7 @@ func (c *testCluster) hasSavedEvents(t *testing.T, format int) {
 	t.Helper()
 	for since, lines := range c.savedResponses(t, "feeds.json") {
 		slices.Sort(lines)
+		lines = slices.DeleteFunc(lines, c.isErasedEvent)
 		got := strings.Join(c.eventsSince(since), "")
 		if format == 6 {
 			got = feedTag.ReplaceAllString(got, "")

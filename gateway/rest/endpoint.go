@@ -35,10 +35,13 @@ type endpoint struct {
 	requests                map[int]prometheus.Counter // by status
 }
 
+// bodyOperations are the operations whose requests have a body.
+var bodyOperations = []string{"create", "update", "batch", "change_nodes", "accept_loss", "inherit_erasures"}
+
 // describeEndpoint returns the endpoint of an operation, and creates its metrics.
 func describeEndpoint(service *Service, operation string, parameters []string) *endpoint {
 	e := &endpoint{
-		readsBody:    slices.Contains([]string{"create", "update", "batch", "change_nodes", "accept_loss"}, operation),
+		readsBody:    slices.Contains(bodyOperations, operation),
 		hasResource:  operation != "none" && operation != "options",
 		spansShards:  operation == "list" || operation == "count",
 		takesInclude: slices.Contains(parameters, "include"),

@@ -47,7 +47,7 @@ func eraseUser(service *Service, c *call) response {
 		case shard.Created:
 			return response{status: http.StatusNoContent}
 		case shard.Forbidden:
-			return problem(api.CodeForbidden, "erasing a user who has private attributes"+needsPrivate)
+			return problem(api.CodeForbidden, "erasing a user who has private attributes needs write+private+erase, or admin")
 		}
 	}
 
@@ -60,6 +60,9 @@ func inheritErasures(service *Service, c *call) response {
 	body, rejected := readBody(limits, c.req)
 	if rejected != nil {
 		return *rejected
+	}
+	if stale := stampProblem(c); stale != nil {
+		return *stale
 	}
 	var erasures []api.Erasure
 	if err := json.Unmarshal(body, &erasures, json.RejectUnknownMembers(true)); err != nil {
