@@ -72,7 +72,7 @@ func TestSavedBackupsRestore(t *testing.T) {
 				}
 				return 0
 			})
-			expectRun(t, 0, "restored and verified", "restore", dir, "--at", state.At, "--gateway", gateway)
+			expectRun(t, 0, "restored and verified", "restore", dir, "--at", state.At, "--private", "--gateway", gateway)
 			hasPin := strings.Contains(dir, "format-3") || strings.HasSuffix(dir, "5d7713ef")
 			if _, marked := marks.Load("pin"); marked != hasPin {
 				t.Errorf("%s: the attribute pin was made private: %t", dir, marked)

@@ -21,7 +21,7 @@ type restoreFlags struct {
 	IDsFrom   []string `name:"ids-from" help:"With --overwrite, only the users in this file, one id to a line; - is standard input." sep:"none" placeholder:"FILE" env:"-"`
 	Fields    []string `help:"With --overwrite, only these fields, such as email,attributes.address.city." sep:"none" placeholder:"LIST" env:"-"`
 	Prune     bool     `help:"With --overwrite, also delete the selected users that did not exist at that time." env:"-"`
-	Private   bool     `help:"With --overwrite, also restore the private attributes and login_blocked of the users that exist. That brings back old passwords and sessions, and lifts blocks." env:"-"`
+	Private   bool     `help:"Give private attributes and login_blocked their old values too. That brings back old passwords and sessions, and lifts blocks." env:"-"`
 	Partial   bool     `help:"Restore what is intact, although files of the backup are damaged." env:"-"`
 	DryRun    bool     `name:"dry-run" help:"Check the backup and count the users at that time, without contacting the gateway. With --overwrite, list what would be written, field by field." env:"-"`
 
@@ -35,8 +35,8 @@ type restoreFlags struct {
 func (restoreFlags) Help() string {
 	return "Creates the users, indexes and unique constraints of a backup in a cluster that has no users, with any " +
 		"number of nodes and shards, and then compares the cluster with the backup. Only --overwrite changes users, " +
-		"and only --prune deletes any. Existing users keep their private attributes and login_blocked, unless you " +
-		"add --private; a deleted user comes back with those of the restored time. Erased users never come back. " +
+		"and only --prune deletes any. Unless you add --private, existing users keep their private attributes and " +
+		"login_blocked, and created users get the newest that the backup has. Erased users never come back. " +
 		"Exit code: 0 every selected user equals the backup, apart from what it keeps, 1 refused (such as a cluster " +
 		"with users, a token that may not write, or a time that is not covered or ambiguous), 2 incomplete (the " +
 		"output shows how to continue), 3 the gateway is unavailable, 4 a file of the backup is corrupt or missing, " +
@@ -47,11 +47,11 @@ func (restoreFlags) Help() string {
 // Validate is called by kong.
 func (flags restoreFlags) Validate() error {
 	hasSelection := len(flags.ID)+len(flags.IDsFrom)+len(flags.Fields) > 0
-	needsOverwrite := hasSelection || flags.Prune || flags.Private
+	needsOverwrite := hasSelection || flags.Prune
 
 	switch {
 	case needsOverwrite && !flags.Overwrite:
-		return errors.New("--id, --ids-from, --fields, --prune and --private need --overwrite")
+		return errors.New("--id, --ids-from, --fields and --prune need --overwrite")
 	case flags.Prune && len(flags.Fields) > 0:
 		return errors.New("--prune and --fields cannot be combined, because --fields deletes no user")
 	case slices.Contains(flags.IDsFrom, "-") && slices.Contains(flags.ExceptIDsFrom, "-"):

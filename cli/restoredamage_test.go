@@ -110,3 +110,29 @@ func TestUndoKeepsOutOfADamagedShard(t *testing.T) {
 	target.run(t, 4, "missing", append(undo, "--partial")...)
 	target.expectNames(t, map[string]int{"first": 60, "second": 20 + third, "third": 20 - third, "newer": newer})
 }
+
+func TestLostLaterLinesMayHaveABlock(t *testing.T) {
+	t.Parallel()
+	for _, file := range []string{"shard-0003-0001.ndjson.zst", "shard-0003-0002.ndjson.zst"} {
+		f := threeRuns(t)
+		blocked := strings.ReplaceAll(f.users("copy", 0, 0, 100, "fourth"), `"group":7`,
+			`"group":7,"attributes":{"login_blocked":true}`)
+		f.backUp(resetAll() + blocked + caughtUp(31))
+		path := filepath.Join(f.dir, file)
+		info, err := os.Stat(path)
+		if err != nil || os.Truncate(path, info.Size()-1) != nil {
+			t.Fatal("the file was not damaged", err)
+		}
+
+		// An undo needs those lines only for the users that it brings back.
+		restore := []string{"restore", f.dir, atSecond(1)}
+		target, inShard := newRig(t, ample, ample), inShard3(t, 0, 100)
+		target.run(t, 4, "may have changed passwords or blocks, so nothing was written", restore...)
+		target.run(t, 4, fmt.Sprintf("only --partial brings back: %d (", inShard), append(restore, "--overwrite")...)
+		target.expectNames(t, map[string]int{"first": 100 - inShard})
+		target.run(t, 4, "blocks may be outdated", append(restore, "--resume", "--partial")...)
+		target.run(t, 0, "100 were as in the backup", append(restore, "--overwrite")...)
+
+		expectRestored(t, map[string]int{"first": 100}, f.dir, atSecond(1), "--private")
+	}
+}

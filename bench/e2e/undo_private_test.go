@@ -115,3 +115,79 @@ func TestUndoGivesUpNoPrivateUniqueValue(t *testing.T) {
 	c.expectWhole("a", "", `"pin":"new"`)
 	c.expectWhole("b", "", `"pin":"new"`)
 }
+
+func TestCreatedUsersGetTheirNewestPrivateAttributes(t *testing.T) {
+	t.Parallel()
+	c, dir := startWithIndexes(t, ""), t.TempDir()
+	c.mustTandem("private", "add", "pin")
+
+	const old, fresh = `"pin":"old","role":"r","now":"old"`, `"role":"r","pin":"new","login_blocked":true`
+	ids := []string{"changed", "deleted", "reused"}
+	for _, id := range ids {
+		c.putWhole(id, id+"@e", 1, old)
+	}
+	at := c.backUpNow(dir)
+	restore := func(flags ...string) []string { return append([]string{"restore", dir, at}, flags...) }
+	expectAll := func(attributes string) {
+		t.Helper()
+		for _, id := range ids {
+			c.expectWhole(id, id+"@e", attributes)
+			c.mustTandem("user", "delete", id)
+		}
+	}
+
+	c.mustTandem("private", "add", "now")
+	for _, id := range ids {
+		c.putWhole(id, id+"@e", 1, `"role":"bad","pin":"new","login_blocked":true`)
+	}
+	c.backUpNow(dir)
+	c.mustTandem("user", "delete", "deleted")
+	c.mustTandem("user", "delete", "reused")
+	c.putWhole("reused", "other@e", 1, `"role":"other"`)
+	c.backUpNow(dir)
+
+	const newer = "newer private attributes or blocks: "
+	c.tandemSays(0, restore("--overwrite", "--dry-run"), newer+"2 (")
+	c.tandemSays(0, restore("--overwrite"), "1 user created, 2 changed", newer+"2 (")
+	expectAll(fresh)
+
+	c.tandemSays(0, restore("--dry-run"), newer+"3 (")
+	c.tandemSays(0, restore(), "3 users restored and verified", newer+"3 (")
+	c.mustTandem("user", "delete", "deleted")
+	c.tandemSays(0, restore("--resume", "-o", "json"), `"newerPrivate":{"count":1`)
+	expectAll(fresh)
+
+	c.tandemSays(0, restore("--private"), "3 users restored and verified", "--private")
+	c.tandemSays(5, restore("--resume"), "delete them and --resume): 3 (")
+	expectAll(old)
+}
+
+func TestNewestPrivateAttributesThatDoNotFit(t *testing.T) {
+	t.Parallel()
+	c, dir := startWithIndexes(t, ""), t.TempDir()
+	c.mustTandem("private", "add", "pin")
+	c.mustTandem("index", "create", "attributes.pin", "--unique")
+	long := strings.Repeat("x", 10<<10)
+	c.mustTandem("private", "add", "now")
+	c.putWhole("grown", "", 1, `"role":"`+long+`","now":"old"`)
+	c.putWhole("a", "", 1, `"pin":"a"`)
+	at := c.backUpNow(dir)
+
+	c.putWhole("grown", "", 1, `"now":"`+long+`"`)
+	c.putWhole("a", "", 1, `"pin":"shared"`)
+	c.mustTandem("user", "delete", "grown")
+	c.mustTandem("user", "delete", "a")
+	c.putWhole("b", "", 1, `"pin":"shared"`)
+	c.backUpNow(dir)
+
+	c.tandemSays(5, []string{"restore", dir, at, "--overwrite"}, "rejected: 1 (grown)", "unique values: 1 (a)")
+	resume := []string{"restore", dir, at, "--resume"}
+	c.tandemSays(5, resume, `"grown" rejected`, `"a" was restored without`, "delete these users and run restore")
+	c.expectWhole("grown", "", "")
+	c.expectWhole("a", "", "")
+
+	c.mustTandem("user", "delete", "a")
+	c.mustTandem("user", "delete", "b")
+	c.tandemSays(5, resume, "1 user created")
+	c.expectWhole("a", "", `"pin":"shared"`)
+}

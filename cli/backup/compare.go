@@ -40,7 +40,7 @@ func TakeCensus(plan Plan, users iter.Seq2[api.User, error]) (Census, error) {
 			seen, whole := FingerprintIn(plan.Scope, &user), FingerprintOf(&user)
 			hash = strconv.AppendUint(hash[:0], seen.Fields, 16)
 			hash = strconv.AppendUint(append(hash, ' '), whole.Fields, 16)
-			err = writeSpill(&census[ShardOf(plan, user.ID)], User{user.ID, hash, seen.Created})
+			err = writeSpill(&census[ShardOf(plan, user.ID)], User{ID: user.ID, JSON: hash, Created: seen.Created})
 		}
 		if err != nil {
 			census.Close()
@@ -135,7 +135,8 @@ func join(users []User, counted *spillFile, scope Scope, yield func(Pair, error)
 	return nil
 }
 
-// HadEarlier reports whether any file of a shard has a version of a user with the fields that it has in seen.
+// HadEarlier reports whether any file of a shard has a version of a user with the fields that it has in seen, within
+// the scope.
 func HadEarlier(ctx context.Context, plan Plan, shard int, seen map[string]Fingerprint) bool {
 	for _, f := range manifest.Files(plan.Manifest) {
 		if f.Shard != shard || len(seen) == 0 {
@@ -147,7 +148,7 @@ func HadEarlier(ctx context.Context, plan Plan, shard int, seen map[string]Finge
 				break // a damaged file proves nothing
 			}
 			value, found := seen[line.User.ID]
-			if found && line.Op != api.OpDelete && value.Fields == FingerprintOf(&line.User).Fields {
+			if found && line.Op != api.OpDelete && value.Fields == FingerprintIn(plan.Scope, &line.User).Fields {
 				return true
 			}
 		}

@@ -34,7 +34,7 @@ func writeRandomLog(t *testing.T, dir *os.Root) map[string]User {
 		}
 
 		op := api.OpUpdate
-		users[user.ID] = User{user.ID, api.AppendUser(nil, &user, api.Include{}), user.Created}
+		users[user.ID] = User{ID: user.ID, JSON: api.AppendUser(nil, &user, api.Include{}), Created: user.Created}
 		if random.IntN(4) == 0 {
 			op = api.OpDelete
 			delete(users, user.ID)

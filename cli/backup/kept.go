@@ -9,9 +9,9 @@ import (
 	"tandem/wire/api"
 )
 
-// Scope says what an undo restores of the users that exist. The zero value is everything.
+// Scope says what gets its old value. The zero value is everything.
 type Scope struct {
-	Kept   []string     // the attributes that stay as they are
+	Kept   []string     // the attributes that stay as they are; a user that is created gets the newest
 	Fields *api.Include // unless it is nil, all other fields stay too; it names no kept attribute
 }
 
@@ -44,21 +44,28 @@ func Keeping(p Pair, current *api.User) Pair {
 		p.JSON = appendUser(nil, user)
 	}
 
-	then, now := string(user.Attributes), string(current.Attributes)
-	others := omit(then, p.Kept)
+	then := string(user.Attributes)
+	if merged := withKept(then, string(current.Attributes), p.Kept); merged != then {
+		user.Attributes = []byte(merged)
+		p.JSON = appendUser(nil, user)
+	}
+
+	return p
+}
+
+// withKept returns the attributes then, with what now has under some keys in place of its own.
+func withKept(then, now string, keys []string) string {
+	others := string(attributes.AppendSelected(nil, "", then, nil, keys))
 
 	// The order of the keys counts as a difference, so prefer one that either user has.
 	switch {
-	case attributes.Keep("", then, p.Kept) == attributes.Keep("", now, p.Kept):
-		return p
-	case others == omit(now, p.Kept):
-		user.Attributes = current.Attributes
-	default:
-		user.Attributes = []byte(attributes.Keep(others, now, p.Kept))
+	case attributes.Keep("", then, keys) == attributes.Keep("", now, keys):
+		return then
+	case others == string(attributes.AppendSelected(nil, "", now, nil, keys)):
+		return now
 	}
-	p.JSON = appendUser(nil, user)
 
-	return p
+	return attributes.Keep(others, now, keys)
 }
 
 func scoped(p Pair) User {
@@ -68,7 +75,7 @@ func scoped(p Pair) User {
 	}
 	user := decodeUser(p.User)
 
-	return User{p.ID, encodeIn(p.Scope, &user), p.Created}
+	return User{ID: p.ID, JSON: encodeIn(p.Scope, &user), Created: p.Created}
 }
 
 // encodeIn returns the JSON of what a scope has of a user.
@@ -83,11 +90,6 @@ func encodeIn(scope Scope, user *api.User) jsontext.Value {
 	}
 
 	return text
-}
-
-// omit returns attributes without some of their top-level keys.
-func omit(text string, keys []string) string {
-	return string(attributes.AppendSelected(nil, "", text, nil, keys))
 }
 
 func decodeUser(user User) (decoded api.User) {

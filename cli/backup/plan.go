@@ -35,6 +35,7 @@ type Choice struct {
 
 	Except []string      // sorted: users to leave out, even if IDs has them
 	Lines  map[int]int64 // by shard: how many lines to replay, whatever their dates
+	Exact  bool          // the lines after the state are not needed
 }
 
 // Plan specifies which lines of a backup must be replayed to get the state to restore.
@@ -48,6 +49,7 @@ type Plan struct {
 	Lines    map[int]int64 // as in Choice
 	Running  bool          // a backup is running in Dir
 	Sources  []Source      // by shard
+	readsOn  bool          // the lines after the state may have newer kept attributes, and are among the Sources
 
 	// Erased has the versions that count as deleted, whatever the time.
 	Erased manifest.Erased
@@ -60,6 +62,15 @@ type Source struct {
 	File   manifest.File
 	Parts  int     // 0 if the shard has no selected user
 	Damage *Damage // nil if the file is intact
+
+	LaterDamage error // why lines after the state may be lost, if they are needed
+	stretches   []stretch
+}
+
+// stretch is intact lines of a file.
+type stretch struct {
+	file manifest.File
+	run  directory.Run
 }
 
 // IsLost reports whether the plan's state needs lines that the file has lost.
@@ -88,6 +99,7 @@ func Prepare(dir *os.Root, choice Choice, partBytes int64) (plan Plan, err error
 		return Plan{}, err
 	}
 
+	plan.readsOn = !choice.Exact && plan.Manifest.Attributes != manifest.NoAttributes
 	plan.Sources = make([]Source, len(plan.Range.Spans))
 	selected := map[int]bool{}
 	for _, id := range plan.IDs {
@@ -100,7 +112,7 @@ func Prepare(dir *os.Root, choice Choice, partBytes int64) (plan Plan, err error
 		}
 
 		f := manifest.FileOf(plan.Manifest, s, span.Copy)
-		plan.Sources[s] = Source{File: f, Parts: int(min(f.TextBytes/partBytes+1, maxParts))}
+		source := Source{File: f}
 
 		err = directory.CheckFile(dir, f)
 		if errors.Is(err, manifest.ErrCorrupt) {
@@ -109,13 +121,54 @@ func Prepare(dir *os.Root, choice Choice, partBytes int64) (plan Plan, err error
 			if lines, chosen := plan.Lines[s]; chosen {
 				damage.Affects = lines > damage.Head.Lines
 			}
-			plan.Sources[s].Damage = &damage
-		} else if err != nil {
+			source.Damage, err = &damage, nil
+		}
+		if err == nil {
+			plan.Sources[s], err = withStretches(plan, source, partBytes)
+		}
+		if err != nil {
 			return Plan{}, err
 		}
 	}
 
 	return plan, checkChosenLines(plan)
+}
+
+// withStretches returns a source with the lines to read, and the number of parts that they need. If the plan reads on,
+// it checks and adds the shard's later copies.
+func withStretches(plan Plan, source Source, partBytes int64) (Source, error) {
+	var size int64
+
+	for _, f := range manifest.Files(plan.Manifest) { // a shard's copies are listed oldest first
+		isLater := plan.readsOn && len(source.stretches) > 0
+		if f.Shard != source.File.Shard || f.Copy != source.File.Copy && !isLater {
+			continue
+		}
+		size += f.TextBytes
+
+		damage := source.Damage
+		if isLater {
+			damage = nil
+			if err := directory.CheckFile(plan.Dir, f); errors.Is(err, manifest.ErrCorrupt) {
+				damage = &Damage{Cause: err}
+				damage.Head, damage.Tail = directory.Salvage(plan.Dir, f)
+			} else if err != nil {
+				return source, err
+			}
+		}
+
+		if damage == nil {
+			source.stretches = append(source.stretches, stretch{f, directory.Run{Bytes: f.Bytes, Lines: f.Lines}})
+			continue
+		}
+		source.stretches = append(source.stretches, stretch{f, damage.Head}, stretch{f, damage.Tail})
+		if plan.readsOn {
+			source.LaterDamage = damage.Cause
+		}
+	}
+	source.Parts = int(min(size/partBytes+1, maxParts))
+
+	return source, nil
 }
 
 // TimeOf returns the time of a plan's state.

@@ -72,7 +72,7 @@ func drainSpill(f *spillFile, visit func(User) error) error {
 		if err != nil {
 			return fmt.Errorf("%w: %w", errSpill, err)
 		}
-		if err = visit(User{string(id), text, created}); err != nil {
+		if err = visit(User{ID: string(id), JSON: text, Created: created}); err != nil {
 			return err
 		}
 	}

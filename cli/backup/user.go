@@ -16,6 +16,9 @@ type User struct {
 	ID      string
 	JSON    []byte // with the attributes, but no meta; empty if the user does not exist
 	Created int64  // in ms since 1970; 0 if the cluster did not know it, or Unrecorded
+
+	// Old is the user exactly as it was at the restored time, if JSON has newer kept attributes (see withNewest).
+	Old []byte
 }
 
 // Unrecorded is the creation time of a user from a gateway that does not send times. The cluster may well have known

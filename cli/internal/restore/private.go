@@ -75,7 +75,7 @@ func markPrivate(ctx context.Context, j job) (_ job, err error) {
 	return j, nil
 }
 
-// keptKeys returns the attributes that an undo leaves alone in existing users. It needs the result of markPrivate.
+// keptKeys returns the attributes that do not get their old values. It needs the result of markPrivate.
 func keptKeys(j job) []string {
 	if j.flags.Private {
 		return nil
@@ -84,6 +84,9 @@ func keptKeys(j job) []string {
 	// A block decides a login even where it is public, as an import leaves it.
 	return append(slices.Clone(j.private), systems.BlockKey)
 }
+
+// newerLabel describes the users that are created with other kept attributes than they had at the restored time.
+const newerLabel = "users that get the backup's newer private attributes or blocks"
 
 // isNamed reports whether --fields has a path that begins with an attribute.
 func isNamed(plan backup.Plan, key string) (found bool) {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"strings"
 	"time"
 
 	"tandem/cli/backup"
@@ -145,7 +146,8 @@ func choosePlan(dir *os.Root, flags Flags, ids, except []string, log io.Writer) 
 			"interrupted restore printed", *flags.At)
 	}
 
-	choice := backup.Choice{At: at.Time, Pin: flags.Pin, IDs: ids, Except: except, Lines: flags.Lines}
+	choice := backup.Choice{At: at.Time, Pin: flags.Pin, IDs: ids, Except: except, Lines: flags.Lines,
+		Exact: flags.Private || len(flags.Fields) > 0}
 	plan, err := backup.Prepare(dir, choice, backup.PartBytes)
 	if err == nil && !plan.At.IsZero() && flags.Pin == "" { // a pinned state was checked when it was first chosen
 		err = backup.CheckDates(plan)
@@ -161,12 +163,19 @@ func choosePlan(dir *os.Root, flags Flags, ids, except []string, log io.Writer) 
 	for _, source := range plan.Sources {
 		if source.Damage != nil {
 			fmt.Fprintln(log, "warning:", backup.DescribeDamage(source))
+		} else if source.LaterDamage != nil {
+			fmt.Fprintln(log, "warning:", source.LaterDamage)
 		}
 	}
 	if lost := lostShards(plan); len(lost) > 0 && !flags.Partial {
 		return plan, fmt.Errorf("%w: the state at %s needs lost lines of the shards %v (of %d), so nothing was written; "+
 			"add --partial to restore what is intact, or choose a time that \"backup verify\" lists", manifest.ErrCorrupt,
 			stateTime(plan), lost, len(plan.Sources))
+	}
+	if doubtful := doubtfulShards(plan); len(doubtful) > 0 && !flags.Partial && !flags.Overwrite {
+		return plan, fmt.Errorf("%w: later lines of the shards %v (of %d) are lost, and may have changed passwords or "+
+			"blocks, so nothing was written; add --partial to use the newest that are intact", manifest.ErrCorrupt,
+			doubtful, len(plan.Sources))
 	}
 
 	return plan, nil
@@ -205,17 +214,34 @@ func lostShards(plan backup.Plan) (shards []int) {
 	return shards
 }
 
-// partialFailure returns the error with which a restore from damaged files ends, or nil if its state needs no lost
-// line.
+// doubtfulShards returns the shards of the backup whose users' newest private attributes and blocks may be lost.
+func doubtfulShards(plan backup.Plan) (shards []int) {
+	for shard, source := range plan.Sources {
+		if source.LaterDamage != nil && !source.IsLost() {
+			shards = append(shards, shard)
+		}
+	}
+
+	return shards
+}
+
+// partialFailure returns the error with which a restore from damaged files ends, or nil if it needs no lost line.
 func partialFailure(plan backup.Plan) error {
-	lost := lostShards(plan)
-	if len(lost) == 0 {
+	var harms []string
+	if lost := lostShards(plan); len(lost) > 0 {
+		harms = append(harms, fmt.Sprintf("in the backup's shards %v (of %d), a user whose last write is on a lost line "+
+			"is missing, outdated or not deleted", lost, len(plan.Sources)))
+	}
+	if doubtful := doubtfulShards(plan); len(doubtful) > 0 {
+		harms = append(harms, fmt.Sprintf("in the backup's shards %v (of %d), private attributes and blocks may be "+
+			"outdated", doubtful, len(plan.Sources)))
+	}
+	if len(harms) == 0 {
 		return nil
 	}
 
-	return command.Exit(command.Corrupt, fmt.Errorf("partial restore: in the backup's shards %v (of %d), a user whose "+
-		"last write is on a lost line is missing, outdated or not deleted; all other users are exact",
-		lost, len(plan.Sources)))
+	return command.Exit(command.Corrupt,
+		fmt.Errorf("partial restore: %s; all other users are exact", strings.Join(harms, "; ")))
 }
 
 // unusableGateway wraps the error of a restore's first request with its exit code.
@@ -251,7 +277,10 @@ const emptyWarning = "warning: NO USERS TO RESTORE: in the cluster %s, there wer
 
 // countBackup prints how many users a restore would create.
 func countBackup(ctx context.Context, j job) error {
+	j.private = manifest.PrivateAt(j.plan.Manifest, j.plan.At)
+	j.plan.Kept = keptKeys(j)
 	users := 0
+	var newer sample
 
 	for shard := range j.plan.Sources {
 		for part, err := range backup.Fold(ctx, j.plan, shard) {
@@ -263,14 +292,21 @@ func countBackup(ctx context.Context, j job) error {
 			}
 			users += len(part.Users)
 			j.summary.Erased += int64(len(part.Erased))
+			for _, user := range part.Users {
+				if user.Old != nil {
+					newer = newer.with(user.ID)
+				}
+			}
 		}
 	}
 	fmt.Fprintf(j.text, "dry run: the state at %s has %s\n", stateTime(j.plan), shard.Quantity(users, "user"))
 	reportErased(j)
+	fmt.Fprint(j.text, listSample(newerLabel, newer))
+	j.summary.NewerPrivate = difference{newer.count, newer.ids}
 	if users == 0 && len(lostShards(j.plan)) == 0 {
 		fmt.Fprintf(j.Log, emptyWarning, j.plan.Manifest.Incarnation)
 	}
-	for _, key := range manifest.PrivateAt(j.plan.Manifest, j.plan.At) {
+	for _, key := range j.private {
 		reportPrivate(j, key)
 	}
 	createIndexes(j)

@@ -23,6 +23,8 @@ type jsonSummary struct {
 	Private     []string              `json:"private,omitzero"` // the attributes that were made private
 	Writes      []preview.Write       `json:"writes,omitzero"`  // with --overwrite --dry-run
 	Revived     difference            `json:"revived,omitzero"` // created by an undo, with private attributes
+
+	NewerPrivate difference `json:"newerPrivate,omitzero"` // created with later private attributes or blocks
 	command.Outcome
 }
 

@@ -54,10 +54,11 @@ func reportYielded(j job, r createResult, held uniques.Holders) error {
 		return nil
 	}
 
-	undo := "--overwrite "
+	repair := "run restore with\n  --overwrite %s\nWith --dry-run, that lists all of them.\n"
 	for i, v := range r.values {
-		if key, ok := strings.CutPrefix(v.Field, shard.AttributePrefix); ok && slices.Contains(j.private, key) {
-			undo = "--overwrite --private "
+		// An undo would need --private for this value, and so bring back everybody's old password.
+		if key, ok := strings.CutPrefix(v.Field, shard.AttributePrefix); ok && slices.Contains(j.plan.Kept, key) {
+			repair = "delete these users and run restore with\n  --resume %s\n"
 		}
 		what := "its " + v.Field
 		if v.Index != "" {
@@ -66,8 +67,8 @@ func reportYielded(j job, r createResult, held uniques.Holders) error {
 		fmt.Fprintf(j.text, "user %q was restored without %s: %s\n", r.owners[i], progress.Printable(what),
 			progress.Printable(uniques.Describe(v, held[v.Key], j.private)))
 	}
-	fmt.Fprintf(j.text, "Give these users other values. Or free the values, or drop the constraint, and run restore "+
-		"with\n  %s\nWith --dry-run, that lists all of them.\n", undo+backup.Selector(j.plan)+exceptFlags(j.flags))
+	fmt.Fprintf(j.text, "Give these users other values. Or free the values, or drop the constraint, and "+repair,
+		stateFlags(j)+exceptFlags(j.flags))
 
 	return command.Exit(command.Differs, fmt.Errorf("the cluster's unique constraints refused a value of %s",
 		shard.Quantity(r.yielded.count, "user")))
