@@ -235,18 +235,17 @@ func TestNoEncodingIsGuessed(t *testing.T) {
 		users          int
 		said           string
 	}{
-		"Czech":            {encoded(charmap.Windows1250, titles+"a,Al,e,1\nb,Jiří,e,1\n"), "", 0, "line 3"},
-		"named UTF-8":      {titles + "a,\xe9,e,1\n", "utf-8", 0, "line 2"},
-		"after a mark":     {"\uFEFF" + titles + "a,\xe9,e,1\n", "", 0, "line 2"},
-		"in a title":       {"id,name,email,group,Stra\xdfe\ra,n,e,1,x\r", "", 0, "line 1"},
-		"valid by chance":  {titles + "a,\xc2\xac\xce\xb0,e,1\nb,\xcd\xf5\xb7\xbc,e,1\n", "", 0, "line 3"}, // GBK
-		"late row":         {titles + ascii + "a,Bj\xf6rn,e,1\n" + ascii, "", 100, "line 102"},
-		"late line":        {strings.Repeat(line+"\n", 100) + "{\"name\":\"\xf6\"}\n" + line, "", 100, "line 101"},
-		"late element":     {"[" + strings.Repeat(line+",\n", 100) + "{\n\"name\":\"\xf6\"}]", "", 100, "line 102"},
-		"UTF-16 table":     {encoded(utf16, "\n"+titles+"a,n,e,1\n"), "", 0, "line 1"},
-		"UTF-16 JSON":      {encoded(utf16, second), "", 0, "line 1"},
-		"half a character": {"\xff\xfe" + encoded(utf16, plainCSV) + "a", "", 0, "line 4"},
-		"wrong name":       {titles + "a,\x81,e,1\n", "shift_jis", 0, "line 2"},
+		"Czech":           {encoded(charmap.Windows1250, titles+"a,Al,e,1\nb,Jiří,e,1\n"), "", 0, "line 3"},
+		"named UTF-8":     {titles + "a,\xe9,e,1\n", "utf-8", 0, "line 2"},
+		"after a mark":    {"\uFEFF" + titles + "a,\xe9,e,1\n", "", 0, "line 2"},
+		"in a title":      {"id,name,email,group,Stra\xdfe\ra,n,e,1,x\r", "", 0, "line 1"},
+		"valid by chance": {titles + "a,\xc2\xac\xce\xb0,e,1\nb,\xcd\xf5\xb7\xbc,e,1\n", "", 0, "line 3"}, // GBK
+		"late row":        {titles + ascii + "a,Bj\xf6rn,e,1\n" + ascii, "", 100, "line 102"},
+		"late line":       {strings.Repeat(line+"\n", 100) + "{\"name\":\"\xf6\"}\n" + line, "", 100, "line 101"},
+		"late element":    {"[" + strings.Repeat(line+",\n", 100) + "{\n\"name\":\"\xf6\"}]", "", 100, "line 102"},
+		"UTF-16 table":    {encoded(utf16, "\n"+titles+"a,n,e,1\n"), "", 0, "line 1"},
+		"UTF-16 JSON":     {encoded(utf16, second), "", 0, "line 1"},
+		"after U+FFFD":    {titles + "a,\uFFFD,e,1\nb,\xe9,e,1\n", "", 0, "line 3"},
 	} {
 		got := readText(t, c.text, Options{Encoding: c.encoding})
 		if len(got.users) != c.users || !strings.Contains(got.said, "error: "+c.said) || !strings.Contains(got.said, "--encoding") {
@@ -254,6 +253,9 @@ func TestNoEncodingIsGuessed(t *testing.T) {
 		}
 	}
 
+	if got := readText(t, encoded(utf16, "\uFEFF"+titles+"a,Ren\uFFFD,e,1\n"), Options{}); len(got.users) != 1 {
+		t.Errorf("valid UTF-16: %s", got.said)
+	}
 	for shift := range 3 { // the sample ends inside a character
 		text := titles + strings.Repeat("\n", shift) + strings.Repeat("a,"+strings.Repeat("\uFFFD", 1000)+",e,1\n", 30)
 		if got := readText(t, text, Options{}); len(got.users) != 30 {

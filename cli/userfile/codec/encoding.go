@@ -12,12 +12,8 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-var (
-	errNotUTF8 = errors.New("expected UTF-8; save the file as UTF-8, or name its encoding with --encoding, such as " +
-		"windows-1252, windows-1250, shift_jis or utf-16le")
-	errUnconvertible = errors.New("a character is not valid in the file's encoding; check --encoding, or save the " +
-		"file as UTF-8")
-)
+var errNotUTF8 = errors.New("expected UTF-8; if the rest of the file is UTF-8, fix this line, since --encoding would " +
+	"garble the others; if not, name its encoding with --encoding, such as windows-1252, shift_jis or utf-16le")
 
 // namedEncoding returns the encoding that --encoding names. UTF-8 needs no conversion, which would only hide its
 // invalid bytes.
@@ -37,19 +33,15 @@ func namedEncoding(name string) (encoding.Encoding, error) {
 	return named, nil
 }
 
-// CheckEncoding fails if a part of a text, which begins on a line, was not valid in the file's encoding. That must end
-// the reading: other lines in the true encoding can be valid by chance, and would be stored garbled.
+// CheckEncoding fails if a part of a text, which begins on a line, is not UTF-8. That must end the reading: other lines
+// in the true encoding can be valid by chance, and would be stored garbled.
 func CheckEncoding(text Text, line int, part []byte) error {
-	cause := errNotUTF8
-	switch {
-	case text.isConverted && bytes.Contains(part, []byte(string(utf8.RuneError))):
-		cause = errUnconvertible
-	case utf8.Valid(part):
+	if utf8.Valid(part) {
 		return nil
 	}
 
-	valid := part[:bytes.IndexRune(part, utf8.RuneError)]
-	return fmt.Errorf("line %d: %w", line+CountLines(valid, text.CREndings), cause)
+	_, valid, _ := encoding.UTF8Validator.Transform(make([]byte, len(part)), part, true)
+	return fmt.Errorf("line %d: %w", line+CountLines(part[:valid], text.CREndings), errNotUTF8)
 }
 
 // checkSample refuses a file whose start is not text, so that nothing is imported from it.

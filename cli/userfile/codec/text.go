@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 
-	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
@@ -45,8 +44,7 @@ type Text struct {
 	IsZip     bool   // if true, Reader returns a zip archive, not text, and no other field is set
 	CREndings bool   // a carriage return ends a line by itself
 
-	isConverted bool // from another encoding, whose invalid bytes become U+FFFD
-	gap         *int // bytes read since the last record
+	gap *int // bytes read since the last record
 }
 
 // ReaderFunc adapts a function to io.Reader.
@@ -82,12 +80,10 @@ func OpenText(in io.Reader, encodingName string) (Text, error) {
 	if err != nil {
 		return Text{}, err
 	}
-	isUTF16 := len(sample) > 0 && sample[0] >= 0xfe // such a byte can only start its byte order mark
 	decoder := unicode.BOMOverride(named.NewDecoder())
 	sample, in = peek(transform.NewReader(in, decoder))
 
-	text := Text{Sample: sample, CREndings: hasCREndings(sample), isConverted: isUTF16 || named != encoding.Nop,
-		gap: new(int)}
+	text := Text{Sample: sample, CREndings: hasCREndings(sample), gap: new(int)}
 	text.Reader = bufio.NewReaderSize(limitGap(in, text.gap), MaxRecord+len("\r\n"))
 
 	return text, checkSample(text)
