@@ -335,3 +335,39 @@ func TestSecondFactorsAreCounted(t *testing.T) {
 		}
 	}
 }
+
+func TestArraysOfNumbersAndBooleans(t *testing.T) {
+	for _, c := range []struct{ kind, cell, want, unwanted string }{
+		{"numbers", "{{7,-1.50},{NULL,1e+30}}", `"v":[[7,-1.50],[null,1e+30]]`, ""},
+		{"numbers", `["7",8]`, `"v":[7,8]`, ""},
+		{"numbers", "{}", `"v":[]`, ""},
+		{"numbers", "{7,NaN}", "expected an array of numbers", ""},
+		{"numbers", "{007}", "expected an array of numbers", ""},
+		{"numbers", `[{"a":1}]`, "expected an array of numbers", ""},
+		{"booleans", "{t,f,NULL}", `"v":[true,false,null]`, ""},
+		{"booleans", "{t,2}", "expected an array of booleans", ""},
+		{"array", "{7,12}", "become strings; if they are numbers, use --type v=numbers", ""},
+		{"array", "{t}", "--type v=booleans", ""},
+		{"array", "{}", `"v":[]`, "strings"},
+		{"array", "[7]", `"v":[7]`, "strings"},
+		{"", "{7,12}", "add --type v=numbers", ""},
+		{"", "{t,f}", "add --type v=booleans", ""},
+		{"", "{y,n}", "add --type v=array", ""},
+	} {
+		options := Options{Attributes: true}
+		if c.kind != "" {
+			options.Types = []string{"v=" + c.kind}
+		}
+		checkAccounts(t, options, []accountCase{{"", "name;email;v\nn;e;" + c.cell, c.want, c.unwanted}})
+	}
+}
+
+func TestAHandleIsNotSilentlyTheName(t *testing.T) {
+	checkAccounts(t, Options{Attributes: true}, []accountCase{
+		{"", `{"name":"ivarga","real_name":"Ines Varga"}`, "--map name=real_name", ""},
+		{"", "Name,Full Name,Email\nivarga,Ines Varga,e", "--map 'name=Full Name'", ""},
+		{"", "name,first_name,last_name,email\nivarga,Ines,Varga,e", "name=first_name+last_name", ""},
+		{"", `{"name":"Ines Varga","display_name":"ines"}`, "Ines Varga", "handle"},
+		{"", `{"name":"Ines","real_name":"Ines"}`, "Ines", "handle"},
+	})
+}

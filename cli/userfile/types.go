@@ -1,6 +1,7 @@
 package userfile
 
 import (
+	"bytes"
 	"encoding/json/jsontext"
 	"fmt"
 	"maps"
@@ -30,7 +31,7 @@ var typeGuesses = []typeGuess{
 	{kind: fields.Boolean},
 	{kind: fields.Time}, {fields.Time, "--date-order", moment.DayFirst}, {fields.Time, "--date-order", moment.MonthFirst},
 	{kind: fields.Number}, {fields.Number, "--decimal", fields.Point}, {fields.Number, "--decimal", fields.Comma},
-	{kind: fields.JSON}, {kind: fields.Array},
+	{kind: fields.JSON}, {kind: fields.Numbers}, {kind: fields.Booleans}, {kind: fields.Array},
 }
 
 // Digits can mean anything, so the title of their column decides.
@@ -71,6 +72,12 @@ func tryTypes(r reading, c *columnTypes, e *entry) error {
 		r.Note(fmt.Sprintf(noteCreated, title, shell.Word("created="+title)))
 	}
 
+	for column, kind := range e.layout.Types {
+		if kind == fields.Array {
+			noteElements(r, e.Line, e.all[column])
+		}
+	}
+
 	for _, member := range fields.Untyped(&e.user) {
 		guesses, isKnown := c.guesses[member.Name]
 		if sortableTime.Match(member.Value) || (!isKnown && len(c.guesses) == maxTriedColumns) {
@@ -97,6 +104,18 @@ func tryTypes(r reading, c *columnTypes, e *entry) error {
 	return nil
 }
 
+// noteElements says so if the type array turns what may be PostgreSQL's numbers or booleans into strings.
+func noteElements(r reading, line int, column members.Member) {
+	for _, kind := range []string{fields.Numbers, fields.Booleans} {
+		cast, _, _ := fields.Cast(column.Value, kind, r.rules)
+		hasElements := strings.Trim(string(cast), "[],nul") != ""
+		if hasElements && bytes.HasPrefix(column.Value, []byte(`"{`)) && unnoted(r, "elements", column.Name) != nil {
+			r.Note(fmt.Sprintf("line %d: the elements of %.40q become strings; if they are %s, use --type %s", line,
+				column.Name, kind, shell.Word(column.Name+"="+kind)))
+		}
+	}
+}
+
 // isEvident reports whether a value that can have a type is also meant to.
 func isEvident(kind, title string, value jsontext.Value) bool {
 	text := members.Text(value)
@@ -111,6 +130,10 @@ func isEvident(kind, title string, value jsontext.Value) bool {
 		return !isNumber || timeTitle.MatchString(title)
 	case fields.Number:
 		return !codeText.MatchString(text) && !codeTitle.MatchString(title)
+	case fields.Numbers:
+		return strings.HasPrefix(text, "{") && !codeTitle.MatchString(title)
+	case fields.Booleans:
+		return strings.HasPrefix(text, "{") && strings.Trim(text, "{},tfNUL") == ""
 	}
 
 	return value.Kind() == '"' && strings.ContainsAny(text[:1], "[{")

@@ -1,6 +1,7 @@
 package fields
 
 import (
+	"bytes"
 	"encoding/json/jsontext"
 	"errors"
 	"regexp"
@@ -65,4 +66,27 @@ func parseArray(text string) (jsontext.Value, error) {
 	}
 
 	return jsontext.Value(converted), nil
+}
+
+// castElements converts the elements of a valid array, at any depth, to Numbers or Booleans.
+func castElements(array jsontext.Value, kind string) (jsontext.Value, error) {
+	var cast bytes.Buffer
+	in, out := jsontext.NewDecoder(bytes.NewReader(array)), jsontext.NewEncoder(&cast)
+
+	for token, end := in.ReadToken(); end == nil; token, end = in.ReadToken() {
+		if k := token.Kind(); k == '[' || k == ']' || k == 'n' {
+			_ = out.WriteToken(token)
+			continue
+		}
+
+		element := jsontext.Value(token.String())
+		if kind == Booleans {
+			element = jsontext.Value(truths[strings.ToLower(token.String())])
+		}
+		if (kind == Numbers && element.Kind() != '0') || out.WriteValue(element) != nil {
+			return nil, errors.New("expected an array of " + kind)
+		}
+	}
+
+	return bytes.TrimSpace(cast.Bytes()), nil
 }

@@ -31,6 +31,7 @@ type Layout struct {
 	usual   [count]int      // how many of the sources are those of wanted; the rest are a system's further places
 	omitted []bool          // by column
 	parts   nameParts
+	rivals  []int      // the columns that would give the name, if there were no column "name"
 	hasName []bool     // by column
 	blocks  []int      // the column of each of System.Blocks, or -1
 	created []int      // the column with a usual title of the creation time, if the rules read none
@@ -168,6 +169,11 @@ func matchParts(l *Layout, keys []string, rules Rules) {
 		}
 	}
 	l.parts = findParts(keys, l.Columns[Name])
+
+	if keys[l.Columns[Name]] == Titles[Name] {
+		keys[l.Columns[Name]] = ""
+		l.rivals, _ = findName(keys)
+	}
 }
 
 // matchSystem finds the columns that mean something in a system, besides those of the fields.

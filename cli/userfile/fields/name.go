@@ -123,6 +123,28 @@ func completeName(user *Object, record []members.Member, parts nameParts) (added
 	return added
 }
 
+// RivalName returns, in the syntax of --map, where a record has another name beside one that may be only a handle.
+func RivalName(user *Object, l *Layout) string {
+	name := strings.TrimSpace(user.Text[Name])
+	if name == "" || strings.Contains(name, " ") {
+		return ""
+	}
+
+	var titles []string
+	differs := false
+	for _, column := range l.rivals {
+		rival := user.record[column]
+		titles = append(titles, rival.Name)
+		isText := rival.Value.Kind() == '"' && !members.IsEmpty(rival.Value) && !isNull(rival.Value)
+		differs = differs || (isText && members.Text(rival.Value) != name)
+	}
+	if !differs {
+		return ""
+	}
+
+	return strings.Join(titles, "+")
+}
+
 // withoutUmlauts spells a name as passports do.
 var withoutUmlauts = strings.NewReplacer(
 	"ä", "ae", "ö", "oe", "ü", "ue", "æ", "ae", "ø", "oe", "å", "aa", "ß", "ss",

@@ -22,6 +22,9 @@ const (
 	Time    = "time"
 	JSON    = "json"
 	Array   = "array"
+
+	Numbers  = "numbers" // an array of them
+	Booleans = "booleans"
 )
 
 // ColumnType is a value of --type.
@@ -38,8 +41,9 @@ func ParseTypes(pairs []string) (types []ColumnType, err error) {
 		}
 
 		kind := strings.ToLower(pair[at+1:])
-		if at < 1 || !slices.Contains([]string{Number, Boolean, Time, JSON, Array}, kind) {
-			return nil, fmt.Errorf("--type %q: expected COLUMN=TYPE with the type number, boolean, time, json or array", pair)
+		if at < 1 || !slices.Contains([]string{Number, Boolean, Time, JSON, Array, Numbers, Booleans}, kind) {
+			return nil, fmt.Errorf("--type %q: expected COLUMN=TYPE with the type number, boolean, time, json, array, "+
+				"numbers or booleans", pair)
 		}
 		types = append(types, ColumnType{start + pair[:at], kind})
 		start = ""
@@ -69,8 +73,11 @@ func Cast(value jsontext.Value, kind string, rules Rules) (cast jsontext.Value, 
 		cast, err = parseBoolean(text)
 	case kind == Time:
 		return parseTime(text, IsMongoDate(value), rules)
-	case kind == Array:
+	case kind == Array, kind == Numbers, kind == Booleans:
 		cast, err = parseArray(text)
+		if err == nil && kind != Array {
+			cast, err = castElements(cast, kind)
+		}
 	case jsontext.Value(text).IsValid():
 		cast = jsontext.Value(text)
 	default:
@@ -85,12 +92,15 @@ func IsMongoDate(value jsontext.Value) bool {
 	return value.Kind() == '{' && members.At(value, "$date") != nil
 }
 
+// truths has the JSON for each way to write a boolean, in lower case.
+var truths = map[string]string{
+	"true": "true", "t": "true", "yes": "true", "y": "true", "1": "true", "1.0": "true",
+	"false": "false", "f": "false", "no": "false", "n": "false", "0": "false", "0.0": "false",
+}
+
 func parseBoolean(text string) (jsontext.Value, error) {
-	switch strings.ToLower(text) {
-	case "true", "t", "yes", "y", "1", "1.0":
-		return jsontext.Value("true"), nil
-	case "false", "f", "no", "n", "0", "0.0":
-		return jsontext.Value("false"), nil
+	if truth, found := truths[strings.ToLower(text)]; found {
+		return jsontext.Value(truth), nil
 	}
 	return nil, errors.New("expected true, false, yes, no, 1 or 0")
 }
