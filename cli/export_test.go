@@ -111,7 +111,7 @@ func TestResumedExportKeepsItsForm(t *testing.T) {
 		_, after, _ := strings.Cut(strings.TrimSuffix(log.String(), "'\n"), "--after '")
 
 		expectCommand(t, 0, "export", []string{file, "--gateway", r.URL, "--after", after}, nil, nil, &log)
-		expectCommand(t, 0, "import", []string{file, "--dry-run"}, nil, nil, &log)
+		expectCommand(t, 0, "import", []string{file, "--dry-run", "--gateway", r.URL}, nil, nil, &log)
 		if !strings.Contains(log.String(), "format: "+format) || !strings.Contains(log.String(), "1100 valid, 0 rejected") {
 			t.Errorf("%s: %s", name, &log)
 		}

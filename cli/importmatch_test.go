@@ -85,7 +85,7 @@ func TestMatchSparesAUserThatHasJustLostTheValue(t *testing.T) {
 	r := newRig(t, ample, ample)
 	r.store.Put(shard.Record{ID: "a", Email: "old@x"})
 	proxy := r.behind(func(q *http.Request) int {
-		if q.URL.Query().Has("id") {
+		if q.URL.Query().Get("id") == "a" {
 			r.Must(200, "PATCH", "/api/user/a", `{"email":"new@x"}`)
 		}
 		return 0

@@ -143,7 +143,7 @@ func TestCompressedExportResumesButWorkbookDoesNot(t *testing.T) {
 	expectCommand(t, ExitIncomplete, "export", []string{file, "--gateway", onePage}, nil, nil, &log)
 	_, after, _ := strings.Cut(strings.TrimSuffix(log.String(), "'\n"), "--after '")
 	expectCommand(t, 0, "export", []string{file, "--gateway", r.URL, "--after", after}, nil, nil, &log)
-	expectCommand(t, 0, "import", []string{file, "--dry-run"}, nil, nil, &log)
+	expectCommand(t, 0, "import", []string{file, "--dry-run", "--gateway", r.URL}, nil, nil, &log)
 	if text, _ := os.ReadFile(file); !bytes.HasPrefix(text, []byte("\x1f\x8b")) ||
 		!strings.Contains(log.String(), "1100 valid, 0 rejected") {
 		t.Error(&log)

@@ -70,7 +70,7 @@ func TestSummariesOfExportAndImport(t *testing.T) {
 	expectSummary(t, 0, `"exported":1001,"attributesLeftOut":0,"complete":true`,
 		append([]string{"export", file, "--gateway", r.URL}, stopped.Resume...)...)
 
-	expectSummary(t, 0, `"dryRun":true,"created":1001,"valid":1001`, "import", file, "--dry-run")
+	expectSummary(t, 0, `"dryRun":true,"created":1001,"valid":1001`, "import", file, "--dry-run", "--gateway", r.URL)
 	expectSummary(t, ExitIncomplete, `"resume":["--first","1"]`, "import", file, "--gateway", onePage)
 	expectSummary(t, command.Failed, `"rejected":1001,"rejectedFile":`, "import", file, "--rejected", file+".rejected",
 		"--gateway", r.URL)

@@ -287,6 +287,7 @@ func TestPrivateOutputTellsAnImportItsKeys(t *testing.T) {
 	}))
 	defer gateway.Close()
 
+	other := newRig(t, ample, ample)
 	for _, line := range []string{`create a --name=n --email=e --group=1 --attributes={"ssn":"1"}`, "update a --name=m",
 		"get a", "get a --meta", "list", "list --meta"} {
 		code, out, log := runUser(gateway.URL, strings.Fields(line+" --private -o json")...)
@@ -296,7 +297,7 @@ func TestPrivateOutputTellsAnImportItsKeys(t *testing.T) {
 		if !strings.HasPrefix(line, "list") && !strings.Contains(out, `"attributes":{"ssn":"1"},"etag":"`) {
 			t.Errorf("%s lacks a member: %s", line, out)
 		}
-		r.expectImport(out, "--dry-run", "private for all users: ssn", "1 valid")
+		other.expectImport(out, "--dry-run", "private for all users: ssn", "1 valid")
 	}
 	if _, out, _ := runUser(gateway.URL, "list", "-o", "json"); strings.Contains(out, "meta") {
 		t.Errorf("without --private: %s", out)
@@ -306,9 +307,9 @@ func TestPrivateOutputTellsAnImportItsKeys(t *testing.T) {
 func TestAStopAtTheFirstSecretImportsNothing(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, ample, ample/2)
-	const header, secret = "id,name,email,group,Password Hash\n", "z,n,e,1,x\n"
+	const header, secret = "id,name,email,group,API Key\n", "z,n,e,1,x\n"
 
-	if said := r.expectImport(header+secret, "--attributes", "nothing imported: line 2 has a secret"); strings.Contains(said, "--first") {
+	if said := r.expectImport(header+secret, "--attributes", "nothing imported: line 2 may have a secret"); strings.Contains(said, "--first") {
 		t.Error(said)
 	}
 	r.expectImport(header+"z,n,e,1,\n"+secret, "--attributes --on-conflict=replace", "resume with --first 3")

@@ -14,7 +14,8 @@ func TestMoveIn(t *testing.T) {
 	load := func(code int, text, flags, says string) {
 		t.Helper()
 		succeed(t, os.WriteFile(file, []byte(text), 0o600))
-		args := append([]string{"import", file, "--rejected", file + ".rejected"}, strings.Fields(flags)...)
+		args := append([]string{"import", file, "--rejected", file + ".rejected", "--allow-clear-passwords"},
+			strings.Fields(flags)...)
 		if said := c.tandemSays(code, args, says); strings.Contains(said, "HUSH") {
 			t.Errorf("%s quotes a secret:\n%s", flags, said)
 		}
@@ -96,8 +97,8 @@ func TestMoveIn(t *testing.T) {
 	expect(`"f2"}],"password":"` + good)
 
 	const own = "id,email,login_key,has_api_key,old token\n8,d@x,,t,\n9,e@x,HUSH,t,x"
-	load(2, own, "--from=django --group=1", `a secret in the attribute "old token"`)
-	load(0, strings.Replace(own, "old token", "old_token", 1), "--from=django --group=1", "2 created")
+	load(2, own, "--from=django --group=1", `may have a secret in "login_key"`)
+	load(0, strings.Replace(own, "old token", "old_token", 1), "--from=django --group=1 --private=login_key,old_token", "2 created")
 	expect(`"login_key":"HUSH"`)
 	if !strings.Contains(export(), "has_api_key") {
 		t.Error("a flag has become private")

@@ -44,6 +44,7 @@ type Options struct {
 	Columns   []string // the titles of a table that has no header
 	Omit      []string
 	Public    []string // the attributes that are no secrets, whatever they look like
+	Private   []string // those that are, likewise
 	Types     []string // the values of --type, each COLUMN=TYPE
 	Nulls     []string // the texts that stand for no value
 	From      string   // the system that wrote the file; implies Attributes and KeepCreated
@@ -60,6 +61,8 @@ type Options struct {
 	Replaces    bool   // the users will replace stored ones
 	Partial     bool   // the file may be a part of a longer list
 	Merges      bool   // the users will be merged into stored ones, and so may lack fields
+
+	AllowClearPasswords bool
 }
 
 // Reader returns the next record, or at the end io.EOF or an ErrPartial. Any error is final.

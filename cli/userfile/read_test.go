@@ -66,8 +66,8 @@ func readAll(t testing.TB, in io.Reader, options Options) (got result) {
 			continue
 		}
 		got.users = append(got.users, user)
-		for _, path := range record.Secrets {
-			got.secrets = append(got.secrets, strings.Join(path, "."))
+		for _, secret := range record.Secrets {
+			got.secrets = append(got.secrets, strings.Join(secret.Path, "."))
 		}
 		got.formerID = record.FormerID
 		got.lines = append(got.lines, record.Line)

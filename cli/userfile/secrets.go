@@ -6,23 +6,49 @@ import (
 	"encoding/json/v2"
 	"fmt"
 	"slices"
+	"strings"
 
 	"tandem/cli/userfile/fields"
 	"tandem/cli/userfile/members"
+	"tandem/cli/userfile/systems"
+	"tandem/internal/shell"
 )
 
-// findSecrets sets the secrets of an entry: what its system or its export says is private, and what looks so.
+// findSecrets sets the secrets of an entry: what --private, its system or its export says is private, and what looks
+// so.
 func findSecrets(r reading, scanner *members.Scanner, e *entry) {
 	user := &e.user
 	exported, err := fields.PrivateKeys(e.all, e.layout)
 	user.Invalid = cmp.Or(user.Invalid, err)
 
-	keys := append(fields.Credentials(e.layout.System, r.Omit), exported...)
+	keys := slices.Concat(fields.Credentials(e.layout.System, r.Omit), exported, chosenKeys(r, user))
 	for i := range keys {
-		e.Secrets = append(e.Secrets, keys[i:i+1])
+		e.Secrets = append(e.Secrets, members.Secret{Path: keys[i : i+1], Kind: members.Evident})
 	}
 	e.Secrets = append(e.Secrets, members.Secrets(scanner, user.Values[fields.Attributes])...)
-	e.Secrets = slices.DeleteFunc(e.Secrets, func(path []string) bool { return fields.IsAmong(r.Public, path[0]) })
+	if user.IsUnhashed {
+		e.Secrets = append(e.Secrets, members.Secret{Path: []string{systems.PasswordKey}, Kind: members.ClearPassword})
+	}
+
+	for i, secret := range e.Secrets {
+		switch {
+		case secret.Kind != members.ClearPassword:
+		case !r.AllowClearPasswords:
+			e.clearPassword = fmt.Errorf("%.60q seems to be a password in the clear; hash it, leave it out with --omit %s, "+
+				"or store it with --allow-clear-passwords", strings.Join(secret.Path, "."), FlagValue(secret.Path[0]))
+		case len(secret.Path) == 1: // the flag does not say that a whole object is secret
+			e.Secrets[i].Kind = members.Evident
+		}
+	}
+
+	e.Secrets = slices.DeleteFunc(e.Secrets, func(secret members.Secret) bool {
+		return fields.IsAmong(r.Public, secret.Path[0]) && !fields.IsAmong(r.Private, secret.Path[0])
+	})
+	for _, secret := range e.Secrets {
+		if secret.Kind == members.Evident && !fields.CanBePrivate(secret.Path[0]) {
+			renameSecret(r, e, secret.Path[0])
+		}
+	}
 
 	for field := fields.Name; field < fields.Group; field++ {
 		if members.IsSecretValue(user.Values[field]) {
@@ -31,6 +57,47 @@ func findSecrets(r reading, scanner *members.Scanner, e *entry) {
 		}
 	}
 }
+
+// chosenKeys returns those of a user's attributes that --private names.
+func chosenKeys(r reading, user *fields.Object) (keys []string) {
+	if r.Private == nil {
+		return nil
+	}
+
+	for _, member := range members.Of(user.Values[fields.Attributes]) {
+		if fields.IsAmong(r.Private, member.Name) {
+			keys = append(keys, member.Name)
+			r.noted[topic{"private", strings.ToLower(member.Name)}] = true
+		}
+	}
+	return keys
+}
+
+// renameSecret gives a column such as "Password Hash" a key that can be private. A key within a record's own attributes
+// may be one that an application reads, so that takes --private.
+func renameSecret(r reading, e *entry, title string) {
+	key := strings.ReplaceAll(members.Words(title), " ", "_")
+	all := members.Of(e.user.Values[fields.Attributes])
+	at := members.Index(all, title)
+	mayRename := members.Index(e.all, title) >= 0 || fields.IsAmong(r.Private, title)
+	if at < 0 || !mayRename || !fields.CanBePrivate(key) || members.Index(all, key) >= 0 {
+		return
+	}
+
+	all[at].Name = key
+	e.user.Values[fields.Attributes] = members.Object(all)
+	for i, secret := range e.Secrets {
+		if secret.Path[0] == title {
+			secret.Path[0], e.Secrets[i].Title = key, title
+		}
+	}
+	if unnoted(r, "renamed", title) != nil {
+		r.Note(fmt.Sprintf("storing the secrets in %.80q as the attribute %s, since that title cannot be private", title, key))
+	}
+}
+
+// FlagValue returns a key as it is typed after --omit, --private or --public, which take lists.
+func FlagValue(key string) string { return shell.Word(strings.ReplaceAll(key, ",", `\,`)) }
 
 // AddPrivateKeys records in the meta of each user which attributes are private. So any part of an export tells an
 // import, also after it was split or filtered.

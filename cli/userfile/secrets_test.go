@@ -80,7 +80,8 @@ func TestSecretsAreFoundWhereverTheyAre(t *testing.T) {
 		"name,email,data\nn,e,\"{\"\"a\"\":{\"\"token\"\":\"\"k\"\"}}\"":             "data.a.token",
 		"name,email,attributes.a.secret,META.PRIVATE\nn,e,s,[\"b\"]":                 "b a.secret",
 	} {
-		got := readText(t, text, Options{Attributes: true, Public: []string{"Kept"}, Group: new(int64(1))})
+		got := readText(t, text, Options{Attributes: true, Public: []string{"Kept"}, Group: new(int64(1)),
+			AllowClearPasswords: true})
 		if len(got.users) != 1 || strings.Join(got.secrets, " ") != want {
 			t.Errorf("%s: got %+v, want the secrets %q", text, got, want)
 		}
@@ -89,5 +90,59 @@ func TestSecretsAreFoundWhereverTheyAre(t *testing.T) {
 	checkAccounts(t, Options{}, []accountCase{
 		{"", "name,email\nn,HASH", "rejected 2: email: this is a password hash", "HASH"},
 		{"", "name,email,meta.private\nn,e,pin", "rejected 2: meta.private: expected", ""},
+	})
+}
+
+func TestClearPasswordsNeedConsent(t *testing.T) {
+	read := func(more string, options Options) result {
+		options.Attributes, options.Group = true, new(int64(1))
+		return readText(t, `{"id":"a","name":"n",`+replace(more, "HASH", goodHash)+"}", options)
+	}
+
+	for _, more := range []string{`"password":"HUSH"`, `"Mot de passe":"HUSH"`, `"user_pass":"HUSH"`, `"pw":123456`,
+		`"Password (one-time)":"HUSH"`, `"reset_password":"HUSH"`, `"password_hash":"5f4dcc3b5aa765d61d8327deb882cf99"`,
+		`"attributes":{"密码":"HUSH"}`, `"password":"HUSH","meta":{"private":["password"]}`, `"x":"{noop}HUSH"`,
+		`"credentials":{"password":{"value":"HUSH"}}`, `"a":[{"type":"password","value":"HUSH"}]`,
+		`"passwords":["HASH","HUSH"]`, `"credentials":"{\"old\":\"HASH\",\"senha\":\"HUSH\"}"`, `"password":"{HUSH"`,
+	} {
+		got := read(more, Options{Public: []string{"password"}, Private: []string{"pw"}})
+		if got.users != nil || !strings.Contains(got.said, "--allow-clear-passwords") || strings.Contains(got.said, "HUSH") {
+			t.Errorf("%s: got %+v", more, got)
+		}
+		if got := read(more, Options{AllowClearPasswords: true}); got.users == nil || got.secrets == nil {
+			t.Errorf("%s, with consent: got %+v", more, got)
+		}
+	}
+
+	for _, more := range []string{`"password":"HASH"`, `"password":""`, `"password":"NULL"`, `"password":"\\N"`,
+		`"password":"********"`, `"password":"!` + strings.Repeat("r", 40) + `"`, `"password_hint":"my cat"`,
+		`"password_salt":"c2E="`, `"password_changed":"today"`, `"reset_password":"no"`, `"pin":"411001"`, `"Bus pass":"gold"`,
+		`"password":{"hash":"HASH","algorithm":"bcrypt"}`, `"password":"{\"hash\":\"HASH\"}"`, `"login":"password"`,
+	} {
+		if got := read(more, Options{}); got.users == nil {
+			t.Errorf("%s: %s", more, got.said)
+		}
+	}
+
+	const refused = "in the clear"
+	checkAccounts(t, Options{}, []accountCase{
+		{"django", "id,email,password\n1,a@x,HUSH", refused, "HUSH"},
+		{"auth0", `{"_id":"f","connection":"db","passwordHash":"HUSH"}`, refused, "HUSH"},
+		{"firebase", `{"localId":"a","passwordHash":"HUSH-HUSH-HUSH","salt":"c2FsdHNhbHQ="}`, refused, "HUSH"},
+		{"kratos", `{"id":"a","schema_id":"s","traits":{},"credentials":{"password":{"config":{"password":"HUSH"}}}}`,
+			refused, "HUSH"},
+	})
+	checkAccounts(t, Options{Omit: []string{"password"}}, []accountCase{
+		{"keycloak", `{"username":"a","credentials":[{"type":"password","value":"HUSH"}]}`, "--omit credentials", "HUSH"},
+	})
+}
+
+func TestASecretGetsAKeyThatCanBePrivate(t *testing.T) {
+	checkAccounts(t, Options{Attributes: true, Private: []string{"tax no.", "typo"}}, []accountCase{
+		{"", "name,email,Password Hash\nn,e,HASH", `{"password_hash":"HASH"}`, ""},
+		{"", "name,email,Tax No.\nn,e,12", `"Tax No." as the attribute tax_no`, `"tax no." had no effect`},
+		{"", "name,email,Reset Password\nn,e,yes", `{"Reset Password":"yes"}`, ""},
+		{"", "name,email,Old Hash,old_hash\nn,e,HASH,", `"typo" had no effect`, "rejected"},
+		{"", `{"name":"n","attributes":{"Old Hash":"HASH"}}`, `{"Old Hash":"HASH"}`, ""},
 	})
 }

@@ -64,7 +64,7 @@ func TestEachSystem(t *testing.T) {
 			t.Errorf("%s without --from: %s", c.from, said)
 		}
 
-		options.From = c.from
+		options.From, options.AllowClearPasswords = c.from, true
 		got := transcript(t, file, options)
 		user, said, _ := strings.Cut(replace(got, auth0ID, "u1"), "\n")
 		if !strings.HasPrefix(user, `{"id":"u1","name":"Mo Ek","email":"mo@x","group":1,`) ||

@@ -92,7 +92,7 @@ func Pages[U api.User | jsontext.Value](ctx context.Context, gateway httpapi.Cli
 			case !isUnreachable:
 				reached = time.Now()
 			case !noted:
-				fmt.Fprintln(log, "note:", unreachableNote(err))
+				fmt.Fprintln(log, "note:", UnreachableNote(err))
 				noted = true
 			}
 

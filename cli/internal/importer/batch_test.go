@@ -7,8 +7,12 @@ import (
 	"testing/synctest"
 
 	"tandem/cli/internal/bulk"
+	"tandem/cli/userfile"
 	"tandem/client/httpapi"
 )
+
+// offline lets an input be read without a gateway.
+var offline = Flags{AllowErased: true, Options: userfile.Options{Note: func(string) {}}}
 
 func uniqueEmail() ([]string, error) { return []string{"email"}, nil }
 
@@ -17,7 +21,7 @@ func TestLinesWithOneUniqueValueKeepTheirOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		text := strings.Repeat(`{"email":""}`+"\n", bulk.MaxBatchLines-1) + `{"email":"a@x"}` + "\n" + `{"email":"A@x"}`
 		batches := make(chan lineBatch, 10)
-		next := readInput(t.Context(), strings.NewReader(text), httpapi.Client{}, Flags{}, "", make(chan string, 2*bulk.MaxBatchLines))
+		next := readInput(t.Context(), strings.NewReader(text), httpapi.Client{}, offline, "")
 		go cutBatches(t.Context(), next, uniqueEmail, Flags{}, batches)
 		first := <-batches
 		if synctest.Wait(); len(first.lines) != bulk.MaxBatchLines || len(batches) > 0 {
@@ -34,7 +38,7 @@ func TestLinesForOneUserKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		text, batches := `{"id":"a"}`+"\n"+`{"id":"b"}`+"\n"+`{"id":"\u0061"}`, make(chan lineBatch, 10)
-		next := readInput(t.Context(), strings.NewReader(text), httpapi.Client{}, Flags{}, "", nil)
+		next := readInput(t.Context(), strings.NewReader(text), httpapi.Client{}, offline, "")
 		go cutBatches(t.Context(), next, uniqueEmail, Flags{}, batches)
 		first := <-batches
 		if synctest.Wait(); len(first.lines) != 2 || len(batches) > 0 {

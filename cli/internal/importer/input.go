@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 
+	"tandem/cli/internal/bulk"
 	"tandem/cli/userfile"
 	"tandem/cli/userfile/codec"
 	"tandem/client/httpapi"
@@ -27,19 +28,21 @@ type fileUser struct {
 
 	mayBeKnown bool // it has no id of its own, and the cluster may have had users before the import
 
-	exposures []exposure
+	isErased bool // the cluster has erased the id that it has in the file, or that is derived from it
 }
 
 // userReader returns the next user, or io.EOF at the end. Any error is final.
 type userReader func() (fileUser, error)
 
-// readInput returns a reader of the users from --first on. It opens the input at the first call, which may block. It
-// makes secrets private only from the first valid user on, and so not for a file that is refused.
-func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags Flags, tempDir string,
-	notes chan<- string) userReader {
+// readInput returns a reader of the users from --first on. It opens the input at the first call, which may block.
+func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags Flags, tempDir string) userReader {
 	gateway = httpapi.WithContext(ctx, gateway)
-	options := readingOptions(ctx, flags, tempDir, notes)
 	isOnline := usesCluster(flags)
+
+	options := flags.Options
+	options.TempDir = tempDir
+	options.Replaces = flags.OnConflict == conflictReplace
+	options.Merges = flags.OnConflict == conflictMerge
 
 	var offset int64 // bytes read from in
 	counted := codec.ReaderFunc(func(p []byte) (int, error) {
@@ -56,7 +59,7 @@ func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags 
 		links      map[string]string // from readLinks, once a password hash needs them
 	)
 	check := validation{anyValid: flags.First > 1}
-	tried := refusals{}
+	erased := erasures{hashes: map[string]bool{}, ends: map[int]shard.Position{}}
 
 	return func() (user fileUser, err error) {
 		if next == nil {
@@ -89,12 +92,6 @@ func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags 
 			isPrepared = true
 			wasEmpty = user.FormerID != "" && isOnline && isEmptyCluster(ctx, gateway)
 		}
-		if isValid {
-			var marked []string
-			marked, err = markPrivate(ctx, gateway, user.Secrets, tried, &flags)
-			noteMarked(marked, flags.DryRun, options.Note) // also those before a failure
-			user.exposures = exposuresOf(&user, tried)
-		}
 
 		hasOnlyFormerID := user.FormerID != "" && flags.Match == ""
 		user.mayBeKnown = isValid && hasOnlyFormerID && !wasEmpty
@@ -108,6 +105,11 @@ func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags 
 			user.Text = withID(user.Text, id)
 		}
 
+		if user.ID != "" && !flags.AllowErased {
+			err = updateErasures(ctx, gateway, &erased, &flags, user.ID, user.FormerID)
+			user.isErased = isErased(&erased, user.ID) || isErased(&erased, user.FormerID)
+		}
+
 		return user, err
 	}
 }
@@ -115,20 +117,12 @@ func readInput(ctx context.Context, in io.Reader, gateway httpapi.Client, flags 
 // usesCluster reports whether an import may ask the cluster about any line. Most dry runs need none.
 func usesCluster(flags Flags) bool { return !flags.DryRun || flags.OnConflict == conflictMerge }
 
-// readingOptions returns the options for reading the file, whose notes go to a channel until ctx ends.
-func readingOptions(ctx context.Context, flags Flags, tempDir string, notes chan<- string) userfile.Options {
-	options := flags.Options
-	options.TempDir = tempDir
-	options.Replaces = flags.OnConflict == conflictReplace
-	options.Merges = flags.OnConflict == conflictMerge
-	options.Note = func(note string) {
-		select {
-		case notes <- note:
-		case <-ctx.Done():
-		}
+// ask makes a request, and repeats it after temporary failures if the import needs the cluster.
+func ask(ctx context.Context, flags *Flags, request func() error) error {
+	if !usesCluster(*flags) {
+		return request()
 	}
-
-	return options
+	return bulk.KeepTrying(ctx, request)
 }
 
 // validation is the state of checking the users before they are sent.

@@ -85,11 +85,6 @@ func prepareMatch(line *fileLine, flags Flags, recent map[uint64]int) {
 		return
 	}
 
-	if line.IsDerived { // such an id may belong to a user that had the value before
-		line.ID = uuid.NewString()
-		line.Text = withID(line.Text, line.ID)
-	}
-
 	hash := xxhash.Sum64String(value.Key)
 	if earlier, found := recent[hash]; found {
 		line.match.isRepeat = true
@@ -110,7 +105,7 @@ func matchLines(gateway httpapi.Client, batch lineBatch, flags Flags) error {
 
 	var ids []string
 	for i := range batch.lines {
-		if line := &batch.lines[i]; line.match.Key != "" && !line.IsDerived && shard.CheckID(line.ID) == nil {
+		if line := &batch.lines[i]; line.match.Key != "" && shard.CheckID(line.ID) == nil {
 			ids = append(ids, line.ID)
 		}
 	}
@@ -164,6 +159,9 @@ func planUnmatched(line *fileLine, isIDTaken bool, flags Flags) {
 		reject(line, http.StatusNotFound, start+", which is not an address")
 	case line.OnlyChanges:
 		reject(line, http.StatusNotFound, start+", and a new user needs a name, an email and a group")
+	case isIDTaken && line.IsDerived: // by a user that had the value before
+		line.ID = uuid.NewString()
+		line.Text = withID(line.Text, line.ID)
 	case isIDTaken:
 		reject(line, http.StatusPreconditionFailed, start+", but one has its id; omit --match if they are one person, "+
 			"and use --map id= if not")

@@ -121,14 +121,8 @@ func planMerges(gateway httpapi.Client, lines []*fileLine, flags Flags) (httpapi
 			reject(line, http.StatusPreconditionFailed, "user "+line.ID+" lost its "+flags.Match+" during the import")
 		case !exists && merge.IsUntouched(line.Change) && line.OnlyChanges:
 			line.State = bulk.Unchanged
-		case !exists && line.Change.Base != "" && line.OnlyChanges:
-			reject(line, http.StatusNotFound, "user "+line.ID+" was edited in the file, but deleted in the cluster since "+
-				"the export")
-		case !exists && line.HashOf != "":
-			reject(line, http.StatusNotFound, fmt.Sprintf(unknownAccount, line.HashOf))
 		case !exists && line.OnlyChanges:
-			reject(line, http.StatusNotFound, "user "+line.ID+" does not exist, and the line is no whole user; import "+
-				"that user first")
+			reject(line, http.StatusNotFound, describeAbsence(line))
 		case !exists:
 			create := createUser(line.fileUser, flags)
 			create.merges, create.private = line.merges, line.private
@@ -151,6 +145,18 @@ func planMerges(gateway httpapi.Client, lines []*fileLine, flags Flags) (httpapi
 	}
 
 	return gateway, nil
+}
+
+// describeAbsence says why a line that can only change a user is rejected, if that does not exist.
+func describeAbsence(line *fileLine) string {
+	switch {
+	case line.Change.Base != "":
+		return "user " + line.ID + " was edited in the file, but deleted in the cluster since the export"
+	case line.HashOf != "":
+		return fmt.Sprintf(unknownAccount, line.HashOf)
+	}
+
+	return "user " + line.ID + " does not exist, and the line is no whole user; import that user first"
 }
 
 // planChange plans the merge of a line into a stored user, and returns the result.
@@ -238,8 +244,8 @@ func previewWrites(lines []fileLine) (writes []preview.Write) {
 		for _, user := range []*api.User{cmp.Or(write.Before, write.After), write.After} {
 			secrets = append(secrets, members.Secrets(&scanner, user.Attributes)...)
 		}
-		for _, path := range secrets {
-			quoted := members.Quote(path[0]) // unlike a private key, this one may need escapes
+		for _, secret := range secrets {
+			quoted := members.Quote(secret.Path[0]) // unlike a private key, this one may need escapes
 			hidden = append(hidden, string(quoted[1:len(quoted)-1]))
 		}
 		write.After = preview.Masked(write.After, write.Before, hidden)

@@ -1,9 +1,11 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,6 +13,7 @@ import (
 
 	"tandem/cli/internal/bulk"
 	"tandem/cli/internal/command"
+	"tandem/cli/userfile"
 	"tandem/cli/userfile/members"
 	"tandem/client/httpapi"
 	"tandem/internal/shell"
@@ -18,64 +21,120 @@ import (
 	"tandem/wire/api"
 )
 
-// An import publishes no secret. It makes the attribute private before it sends the first line that has one. If it
-// cannot, it stops at that line, unless the line would show readers nothing new, as in an export of the same cluster.
+// An import publishes no secret. It makes the attribute private before it sends the first batch that has one. If it
+// cannot, or if only a word suggests the secret, it stops at that batch, unless the line would show readers nothing
+// new, as in an export of the same cluster.
 
 var (
 	errNotPrivate = errors.New("cannot make attributes private")
-	errExposed    = errors.New("has a secret")
+	errExposed    = errors.New("a secret")
 )
 
 // refusals has, by key, why an attribute stays public, or nil if it is private.
 type refusals map[string]error
 
-// exposure is a secret of a line in an attribute that stays public.
-type exposure struct {
-	key   string
-	cause error
-}
-
-// exposuresOf returns those of a user's secrets whose attributes stay public.
-func exposuresOf(user *fileUser, tried refusals) (exposures []exposure) {
-	for _, path := range user.Secrets {
-		if key := path[0]; tried[key] != nil && !members.IsEmpty(members.At(user.Text, "attributes", key)) {
-			exposures = append(exposures, exposure{key, tried[key]})
+// openLines returns the lines that may be written, and have a secret whose attribute is untried or stays public.
+func openLines(lines []fileLine, tried refusals) (open []*fileLine) {
+	for i := range lines {
+		line := &lines[i]
+		isOpen := func(secret members.Secret) bool {
+			refusal, isTried := tried[secret.Path[0]]
+			return !isTried || (refusal != nil && !members.IsEmpty(members.At(line.Text, "attributes", secret.Path[0])))
+		}
+		if line.State != bulk.Rejected && line.State != bulk.Exists && slices.ContainsFunc(line.Secrets, isOpen) {
+			open = append(open, line)
 		}
 	}
 
-	return exposures
+	return open
 }
 
-// addUntried adds to tried the attributes of some secrets that it lacks, and returns the first path into each.
-func addUntried(tried refusals, secrets [][]string) (paths [][]string) {
-	for _, path := range secrets {
-		if _, isTried := tried[path[0]]; !isTried {
-			tried[path[0]] = shard.CheckPrivate(path[0])
-			paths = append(paths, path)
-		}
-	}
-
-	return paths
-}
-
-// markPrivate makes the attributes private that have some secrets, and describes those that were public. It tries each
-// only once, and records any refusal in tried. It fails only if the cluster cannot be asked.
-func markPrivate(ctx context.Context, gateway httpapi.Client, secrets [][]string, tried refusals,
-	flags *Flags) (marked []string, _ error) {
-	paths := addUntried(tried, secrets)
-	if paths == nil {
-		return nil, nil
-	}
+// protectSecrets makes the attributes private that have the evident secrets of a batch's valid lines. It tries each
+// only once. It fails if the batch must not be sent, and does so before any change if it can foresee that.
+func protectSecrets(ctx context.Context, gateway httpapi.Client, batch lineBatch, flags *Flags,
+	note func(string)) error {
+	lines, tried := batch.lines, batch.tried
 
 	var listed []string
-	isOnline := usesCluster(*flags)
+	err := ask(ctx, flags, func() (err error) {
+		listed, err = httpapi.PrivateKeys(gateway)
+		return err
+	})
+	isOnline := err == nil
+	if !isOnline && usesCluster(*flags) {
+		return fmt.Errorf("%w: %w", errNotPrivate, err)
+	}
+
+	known := maps.Clone(tried)
+	for _, key := range listed {
+		known[key] = nil
+	}
+	var stored map[string]api.User
 	if isOnline {
-		err := bulk.KeepTrying(ctx, func() (err error) {
-			listed, err = httpapi.PrivateKeys(gateway)
-			return err
-		})
+		stored, err = dropUnwritten(gateway, openLines(lines, known), flags)
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", errNotPrivate, err)
+			return err
+		}
+	}
+
+	paths := planMarks(ctx, openLines(lines, tried), tried, listed, isOnline, flags)
+	if err := checkExposures(openLines(lines, tried), stored, tried); err != nil {
+		return err
+	}
+
+	var failure error
+	if !flags.DryRun {
+		failure = markPrivate(gateway, paths, tried, listed)
+	}
+	var marked []string
+	for _, path := range paths {
+		if tried[path[0]] == nil && !slices.Contains(listed, path[0]) {
+			marked = append(marked, describePath(path))
+		}
+	}
+	noteMarked(marked, flags.DryRun, note) // also those before a failure
+
+	return cmp.Or(failure, checkExposures(openLines(lines, tried), stored, tried))
+}
+
+// dropUnwritten gives those of some lines their final state that the gateway would not write, and returns the stored
+// users. Such lines are not sent, because their users could be created or deleted meanwhile.
+func dropUnwritten(gateway httpapi.Client, lines []*fileLine, flags *Flags) (map[string]api.User, error) {
+	var decoder api.UserDecoder
+	var ids []string
+	for _, line := range lines {
+		if err := validateUser(&decoder, line.Text); err != nil {
+			reject(line, http.StatusUnprocessableEntity, err.Error())
+		} else {
+			ids = append(ids, line.ID)
+		}
+	}
+
+	stored, err := readStored(gateway, ids)
+	for _, line := range lines {
+		switch _, exists := stored[line.ID]; {
+		case err != nil, line.State == bulk.Rejected:
+		case !exists && line.OnlyChanges:
+			reject(line, http.StatusNotFound, describeAbsence(line))
+		case exists && !line.merges && !overwrites(flags.OnConflict):
+			line.State = bulk.Exists
+			line.Status, line.Reason = http.StatusConflict, "user "+line.ID+" already exists"
+		}
+	}
+
+	return stored, err
+}
+
+// planMarks adds to tried the attributes of the lines' secrets, unless they are public and only guessed. It returns the
+// first path into each one that can be private.
+func planMarks(ctx context.Context, lines []*fileLine, tried refusals, listed []string, isOnline bool,
+	flags *Flags) (paths [][]string) {
+	for _, line := range lines {
+		for _, secret := range line.Secrets {
+			key := secret.Path[0]
+			if _, isTried := tried[key]; !isTried && (secret.Kind == members.Evident || slices.Contains(listed, key)) {
+				tried[key], paths = shard.CheckPrivate(key), append(paths, secret.Path)
+			}
 		}
 	}
 
@@ -86,17 +145,17 @@ func markPrivate(ctx context.Context, gateway httpapi.Client, secrets [][]string
 		}
 	}
 
-	var keys []string // a key that is listed already is marked again, because only that waits until it holds everywhere
 	for _, path := range paths {
 		key := path[0]
 		switch {
 		case tried[key] != nil:
-			tried[key] = errors.New(`its name is too long, or has white space or one of . , + / " \; rename it`)
+			tried[key] = errors.New(`its name is too long, or has white space or one of . , + / " \; rename it, ` +
+				"as --private KEY does")
 		case slices.Contains(listed, key):
 		case needed > shard.MaxPrivate:
 			tried[key] = fmt.Errorf("at most %d attributes can be, and this file needs %d; put several into one object",
 				shard.MaxPrivate, needed)
-		case isOnline: // an application reads what stored users have, so a guess must not hide it
+		case isOnline: // an application reads what stored users have, so an import must not hide it
 			if isUsed, err := isStored(ctx, flags.Flags, key); err != nil {
 				tried[key] = fmt.Errorf("cannot tell whether stored users have it: %w; run %s", err, addCommand(key))
 			} else if isUsed {
@@ -104,12 +163,20 @@ func markPrivate(ctx context.Context, gateway httpapi.Client, secrets [][]string
 					addCommand(key))
 			}
 		}
-		if tried[key] == nil && !flags.DryRun {
-			keys = append(keys, key)
-		}
 	}
 
-	var failure error
+	return slices.DeleteFunc(paths, func(path []string) bool { return tried[path[0]] != nil })
+}
+
+// markPrivate makes the attributes at some paths private, and records any refusal in tried. It fails only if the
+// cluster cannot be asked. A key that is listed already is marked again, because only that waits until it holds
+// everywhere.
+func markPrivate(gateway httpapi.Client, paths [][]string, tried refusals, listed []string) (failure error) {
+	var keys []string
+	for _, path := range paths {
+		keys = append(keys, path[0])
+	}
+
 	for i, err := range bulk.MakePrivate(gateway, keys) {
 		switch key := keys[i]; {
 		case err == nil, slices.Contains(listed, key) && httpapi.IsDenied(err):
@@ -120,13 +187,7 @@ func markPrivate(ctx context.Context, gateway httpapi.Client, secrets [][]string
 		}
 	}
 
-	for _, path := range paths {
-		if tried[path[0]] == nil && !slices.Contains(listed, path[0]) {
-			marked = append(marked, describePath(path))
-		}
-	}
-
-	return marked, failure
+	return failure
 }
 
 // isStored reports whether a stored user has an attribute.
@@ -170,38 +231,23 @@ func noteMarked(names []string, isDryRun bool, note func(string)) {
 }
 
 // checkExposures fails if one of some lines would show readers a secret that they cannot read already.
-func checkExposures(gateway httpapi.Client, lines []fileLine, flags Flags) error {
-	var open []*fileLine
-	var ids []string
-	for i := range lines {
-		if line := &lines[i]; line.exposures != nil && line.State != bulk.Rejected {
-			open = append(open, line)
-			if usesCluster(flags) && shard.CheckID(line.ID) == nil {
-				ids = append(ids, line.ID)
-			}
-		}
-	}
+func checkExposures(lines []*fileLine, stored map[string]api.User, tried refusals) error {
+	for _, line := range lines {
+		for _, secret := range line.Secrets {
+			key := secret.Path[0]
+			given := members.At(line.Text, "attributes", key)
+			isNew := !members.IsEmpty(given) && !slices.Equal(given, members.At(stored[line.ID].Attributes, key))
 
-	stored, err := readStored(gateway, ids)
-	if err != nil {
-		return err
-	}
-
-	for _, line := range open {
-		user, exists := stored[line.ID]
-		if exists && !line.merges && !overwrites(flags.OnConflict) {
-			line.State = bulk.Exists // not sent, because the user could be deleted meanwhile
-			line.Status, line.Reason = http.StatusConflict, "user "+line.ID+" already exists"
-			continue
-		}
-
-		for _, e := range line.exposures {
-			given := members.At(line.Text, "attributes", e.key)
-			if !slices.Equal(given, members.At(user.Attributes, e.key)) {
-				key := strings.ReplaceAll(e.key, ",", `\,`) // these flags take lists
-				return fmt.Errorf("line %d %w in the attribute %.80q, which was not made private: %w, or leave "+
-					"it out with --omit %s, or let every reader see it with --public %s", line.Line, errExposed, e.key, e.cause,
-					shell.Word(key), shell.Word(key))
+			switch refusal, isTried := tried[key]; {
+			case !isNew:
+			case !isTried:
+				return fmt.Errorf("line %d may have %w in %.80q; if so, make that attribute private for all users with "+
+					"--private %s, or leave it out with --omit %[4]s; if not, add --public %[4]s", line.Line, errExposed,
+					strings.Join(secret.Path, "."), userfile.FlagValue(key))
+			case refusal != nil:
+				return fmt.Errorf("line %d has %w in the attribute %.80q, which was not made private: %w, or leave it out "+
+					"with --omit %s, or let every reader see it with --public %[5]s", line.Line, errExposed, key, refusal,
+					userfile.FlagValue(cmp.Or(secret.Title, key)))
 			}
 		}
 	}

@@ -271,6 +271,9 @@ func countBatch(p tracker, batch lineBatch, flags Flags) (tracker, []rejectedLin
 			if line.Original != nil {
 				entry.User = line.Original
 			}
+			if line.isErased || line.HasClearPassword { // its values must not spread to another file, or to a log
+				entry.User, entry.excerpt = jsontext.Value("null"), ""
+			}
 			rejected = append(rejected, entry)
 			continue
 		}

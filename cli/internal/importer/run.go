@@ -28,6 +28,7 @@ type Flags struct {
 	File, Rejected     string
 	DryRun, TrustEdits bool
 	TrustIDs           bool
+	AllowErased        bool
 	OnConflict         ConflictMode
 	First              int
 
@@ -100,7 +101,13 @@ func Run(std command.Streams, given Flags) error {
 	defer runtime.KeepAlive(proc.Ballast())
 	pool := startSenders(ctx, senders, gateway, flags)
 	askUnique := func() ([]string, error) { return httpapi.UniqueFields(httpapi.WithContext(ctx, gateway)) }
-	go cutBatches(ctx, readInput(ctx, in, gateway, flags, tempDir, pool.Notes), askUnique, flags, pool.Batches)
+	flags.Note = func(note string) {
+		select {
+		case pool.Notes <- note:
+		case <-ctx.Done():
+		}
+	}
+	go cutBatches(ctx, readInput(ctx, in, gateway, flags, tempDir), askUnique, flags, pool.Batches)
 
 	start := time.Now()
 	results := collectResults(flags, size, pool, cancel, std.Log)

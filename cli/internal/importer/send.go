@@ -19,8 +19,12 @@ func startSenders(ctx context.Context, n int, gateway httpapi.Client, flags Flag
 		if err == nil && !flags.TrustEdits {
 			err = rejectDamaged(gateway, batch.lines)
 		}
-		if err == nil {
-			err = checkExposures(gateway, batch.lines, flags)
+		rejectErased(batch.lines)
+		if batch.tried != nil {
+			if err == nil {
+				err = protectSecrets(ctx, httpapi.WithContext(ctx, gateway), batch, &flags, s.Note)
+			}
+			batch.isSafe <- err == nil
 		}
 
 		batch.isSent = err == nil && len(batch.lines) > 0

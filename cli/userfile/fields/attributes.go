@@ -140,6 +140,7 @@ func addPassword(user *Object, others []members.Member, l *Layout, rules Rules) 
 		return others, err
 	}
 	user.HasPassword, user.HasBadHash = true, !systems.IsWellFormed(password)
+	user.IsUnhashed = user.HasBadHash && strings.HasSuffix(password, "$"+text) && !members.IsSecretValue(user.Values[hash])
 
 	return append(others, members.Member{Name: systems.PasswordKey, Value: members.Quote(password)}), nil
 }

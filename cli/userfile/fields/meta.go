@@ -65,6 +65,9 @@ func PrivateKeys(record []members.Member, l *Layout) (keys []string, err error) 
 	return keys, err
 }
 
+// CanBePrivate reports whether a key has the form that a private attribute needs.
+func CanBePrivate(key string) bool { return shard.CheckPrivate(key) == nil }
+
 // UnreadCreated returns the title of a column that seems to have a user's creation time but is not read as that, or "".
 func UnreadCreated(user *Object, l *Layout) string {
 	if l.created == nil || l.omitted[l.created[0]] || user.Filled[Created] {

@@ -47,6 +47,7 @@ type Object struct {
 	HasNaturalKey bool   // its id is a username or an email
 	HasHalfName   bool   // a part of its name is missing
 	HasBadHash    bool   // its hash is not well-formed
+	IsUnhashed    bool   // and nothing but the prefix that the import has added makes it look like one
 	IsWithheld    bool   // a placeholder stands for its hash
 	Placeholder   string // a text that was read as no value
 

@@ -29,13 +29,13 @@ func TestLeavingOutHarmlessMembersHidesNoSecret(t *testing.T) {
 		return pick(`"a,b}"`, `"api_key"`, `"[{"`, `""`, `7`, `null`, `"x y"`, `"$2b$12$abcdefghijklmnopqrstuv"`, `"otpauth:x"`)
 	}
 
-	var scanner Scanner
+	scanner := Scanner{verdicts: map[string]verdict{}}
 	shortened := 0
 	for range 5000 {
 		text := []byte(object(0))
-		got := Secrets(&scanner, text)
+		got, _ := scan(&scanner, embedded{text: suspectMembers(&scanner, text)})
 		if want, _ := scan(&scanner, embedded{text: text}); fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Fatalf("%s: got the secrets %q, want %q", text, got, want)
+			t.Fatalf("%s: got the secrets %v, want %v", text, got, want)
 		}
 		if got != nil && len(suspectMembers(&scanner, text)) < len(text) {
 			shortened++

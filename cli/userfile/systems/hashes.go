@@ -30,7 +30,7 @@ func Password(system System, hash, detail string) (string, error) {
 }
 
 var errCredential = errors.New("credentials: expected a hashed password, as kc.sh export writes it; " +
-	"--omit password imports the user without")
+	"--omit password,credentials imports the user without")
 
 // keycloakHash returns a credential in the PHC string format. The older form has the parts of the hash as its own
 // members, and the newer one in two strings of JSON.
