@@ -253,16 +253,10 @@ type updateFlags struct {
 // dottedKey matches a key that looks like a path, unlike the URLs that some systems use as keys.
 var dottedKey = regexp.MustCompile(`^\w+(\.\w+)+$`)
 
-// operatorKey matches a key that is an update operator in document stores.
-var operatorKey = regexp.MustCompile(`("\$(?:inc|push|addToSet|pull)")\s*:`)
-
 // warnOfAttributes names likely slips in --attributes. They are no errors, because released scripts may rely on them.
 func warnOfAttributes(parsed *kong.Context, object jsonObject, log io.Writer) {
 	if refuseRepeats(parsed, "attributes") != nil {
 		fmt.Fprintln(log, "warning: only the last --attributes is used; put all keys in one JSON object")
-	}
-	if match := operatorKey.FindStringSubmatch(string(object)); match != nil {
-		fmt.Fprintf(log, "warning: %s is stored as a key, not applied; use --increment, --add or --remove\n", match[1])
 	}
 	for _, key := range changedKeys(httpapi.Fields{Attributes: object.value()}) {
 		if dottedKey.MatchString(key) {

@@ -87,13 +87,9 @@ func TestInvalidOperationFlags(t *testing.T) {
 func TestOperatorInAttributes(t *testing.T) {
 	t.Parallel()
 	r := newBulkRig(t, 1)
-	for object, warns := range map[string]bool{`{"n":{"$inc":1}}`: true, `{"$push" : {"roles":"a"}}`: true,
-		`{"n":"$inc","id":{"$oid":"a"}}`: false} {
-		said := r.run(t, 0, "", "user", "update", "0", "--attributes", object)
-		if strings.Contains(said, "use --increment") != warns {
-			t.Errorf("%s: want a warning: %t, got %s", object, warns, said)
-		}
-	}
+	r.run(t, 1, `compute with "increment"`, "user", "update", "0", "--attributes", `{"n":{"$inc":1}}`)
+	r.run(t, 1, `compute with "increment"`, "user", "update", "0", "--attributes", `{"$push" : {"roles":"a"}}`)
+	r.run(t, 0, "", "user", "update", "0", "--attributes", `{"n":"$inc","id":{"$oid":"a"}}`)
 }
 
 func TestOperationsByFilter(t *testing.T) {

@@ -38,7 +38,7 @@ func TestAnErasureReachesEveryCopy(t *testing.T) {
 	}
 	c.must(204, "DELETE", "/api/user/gone", "")
 	awaitBackup(t, backup)
-	c.expectPurge(2, "has no erased ones") // it puts the events into table files, and the users into a snapshot
+	c.expectPurge(2, "unless they were also erased") // it puts the events into table files, and the users into a snapshot
 	for id, marker := range markers {
 		if whereIs(t, plan.Dir, marker) == nil || whereIs(t, backup, marker) == nil {
 			t.Fatalf("the search does not find %s before the erasure", id)
@@ -65,7 +65,7 @@ func TestAnErasureReachesEveryCopy(t *testing.T) {
 	c.mustTandem("user", "erase", "--yes", "joan", "gone")
 	c.must(201, "POST", "/api/user", account("joan", "successor@x", ""))
 	checkResponses("before the purge")
-	c.expectPurge(2, "has no erased ones")
+	c.expectPurge(2, "unless they were also erased")
 	awaitBackup(t, backup)
 	checkResponses("after the purge")
 

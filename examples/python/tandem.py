@@ -160,7 +160,7 @@ class Tandem:
             raise
 
     def erase(self, id: str) -> None:
-        """Deletes a user for good, even one that was deleted earlier. After an error, repeat it. It cannot be undone."""
+        """Deletes a user for good, even one that was deleted earlier. After an error, repeat it."""
         self.request("PUT", _user_path(id, "/admin/erasures"))
 
     def batch(self, writes: list[Json]) -> list[Json]:

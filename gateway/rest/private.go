@@ -30,7 +30,7 @@ func mayUsePrivate(r *http.Request) bool {
 }
 
 // needsPrivate ends the detail of the 403 for a request without that permission.
-const needsPrivate = " needs a token with the permission private, such as read+private, write+private or admin"
+const needsPrivate = " needs a token with the permission private, such as write+private, admin, or read+private to read"
 
 // privateBits returns the bits with which the leader applies rule R88 to a request's writes.
 func privateBits(c *call) uint8 {

@@ -168,7 +168,7 @@ func reportPurge(node *bus.Node, end purgeProgress, took time.Duration) bus.Purg
 			"the status says whether they are still needed", "paths", end.others)
 	}
 	if node.Retention.For > 0 {
-		end.others = append(end.others, "the event log, which has no erased ones (--event-retention "+
+		end.others = append(end.others, "the event log, unless they were also erased (--event-retention "+
 			node.Config.EventRetention+"; restarting the node with 0 deletes the log)")
 	}
 
