@@ -25,14 +25,16 @@ func TestFoldGivesTheSamePersonsNewestKeptAttributes(t *testing.T) {
 		"removed":          {`update 5 a {"role":"later"}`, `{"role":"then"}`},
 		"only public":      {`update 5 a {"role":"later","pw":"old"}`, then},
 		"deleted":          {`update 5 a {"pw":"new"}; delete`, fresh},
-		"id taken":         {`update 5 a {"pw":"new"}; delete; create 1500 a {"pw":"x"}; update 1500 a {"pw":"y"}`, fresh},
-		"id imported":      {`delete; create 3 a {"pw":"x"}; update 3 a {"pw":"y"}`, then},
+		"id taken":         {`update 5 a {"pw":"new"}; delete; create 1500 b {"pw":"x"}; update 1500 b {"pw":"y"}`, fresh},
+		"same email again": {`delete; create 1500 a {"pw":"old"}; update 1500 b {"pw":"y","blocked":true}`, `{"role":"then","blocked":true}`},
+		"id imported":      {`delete; create 3 b {"pw":"x"}; update 3 b {"pw":"y"}`, then},
 		"brought back":     {`delete; create 5 a {"pw":"old"}; update 5 a {"pw":"new"}`, fresh},
 		"time corrected":   {`update 3 a {"pw":"old"}; update 3 b {"pw":"new"}`, fresh},
-		"replaced":         {`update 3 b {"pw":"x"}`, then},
+		"replaced":         {`update 3 b {"pw":"x"}`, `{"role":"then"}`},
+		"only redated":     {`update 1500 a {"pw":"old"}`, then},
 		"changed in a gap": {`reset; copy 5 a {"pw":"mid"}; checkpoint; reset; copy 5 b {"pw":"new"}; checkpoint`, fresh},
 		"gone in a gap":    {`reset; copy 5 a {"pw":"new"}; checkpoint; reset; checkpoint`, fresh},
-		"taken in a gap":   {`reset; copy 1500 a {"pw":"x"}; checkpoint`, then},
+		"taken in a gap":   {`reset; copy 1500 b {"pw":"x"}; checkpoint`, then},
 		"unfinished copy":  {`reset; copy 5 a {"pw":"new"}`, fresh},
 	} {
 		dir, err := os.OpenRoot(t.TempDir())
@@ -64,7 +66,7 @@ func TestFoldGivesTheSamePersonsNewestKeptAttributes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			plan.Kept = []string{"pw"}
+			plan.Kept = []string{"pw", "blocked"}
 
 			var users []User
 			for part, failure := range Fold(t.Context(), plan, 0) {

@@ -24,10 +24,19 @@ func privateKeysToKeep(e *Event) []string {
 	return e.Cluster.Private
 }
 
-// handsOver reports whether a write that may not name private attributes would give somebody else the id of a user who
-// has some (rule R130). next is the user after the write.
-func handsOver(e *Event, result shard.Result, current, next *shard.Record) bool {
+// handover returns how a write that may not name private attributes could give somebody else an account that has some,
+// or "" if it cannot (rule R130). next is the user after the write.
+func handover(e *Event, result shard.Result, current, next *shard.Record) string {
+	private := forbiddenKeys(e)
 	changesOwner := result == shard.Deleted || next.Email != current.Email
 
-	return changesOwner && attributes.FirstOf(current.Attributes, forbiddenKeys(e)) != ""
+	switch {
+	case len(private) == 0:
+	case changesOwner && attributes.FirstOf(current.Attributes, private) != "":
+		return "deleting a user who has private attributes, or changing its email,"
+	case setsCreated(&e.Change) && (e.Change.Created != current.Created || result == shard.Created):
+		return "setting a creation time, by which a restore recognizes a person,"
+	}
+
+	return ""
 }

@@ -73,4 +73,14 @@ func TestAnAccountChangesHandsOnlyWithThePermission(t *testing.T) {
 			}
 		}
 	}
+
+	backdated := askedInPrivate(shard.Change{Op: shard.Replace, Fields: shard.HasCreated, Created: 5}, shard.NoPrivate)
+	backdated.Exists, backdated.Current = false, shard.Record{}
+	if _, replies := commit(backdated); replies[0].Result != shard.Forbidden {
+		t.Errorf("a new user with a creation time: got %+v, want Forbidden", replies[0])
+	}
+	backdated.Cluster = &Cluster{}
+	if _, replies := commit(backdated); replies[0].Result != shard.Created {
+		t.Errorf("the same where nothing is private: got %+v, want Created", replies[0])
+	}
 }
