@@ -55,3 +55,41 @@ func TestUsersWithoutAnIDAreCreatedOnce(t *testing.T) {
 		t.Errorf("%d %s%s", code, output, count)
 	}
 }
+
+func TestARejectedLineSavesNoClearPassword(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+
+	for _, text := range []string{
+		"id,name,email,password,phone\nq1,Smith, John,q1@x.org,HUSH,555",
+		"\n" + `{"id":"q1","name":"n","password":"HUSH",}`,
+		"\n" + `{"id":"q/1","name":"n","email":"e","password":"HUSH"}`,
+	} {
+		for _, flag := range []string{"--attributes", "--omit=password", "--partial"} {
+			_, output, rejected := r.runImport(text, "--group=1", flag)
+			isSaved := strings.HasPrefix(rejected, `{"line":2,`)
+			if !isSaved || strings.Contains(output+rejected, "HUSH") || strings.Contains(output, "left nothing out") {
+				t.Errorf("%q %s: %s%s", text, flag, output, rejected)
+			}
+		}
+	}
+}
+
+func TestARefusalNamesAllSecrets(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+
+	r.expectImport("name,email,pin,api_key,otp\nn,e,1234,k,\nm,f,1234,,5678", "--group=1 --attributes",
+		"--public pin", "--public api_key", "--public otp")
+	r.expectImport("name,email,password,clave\nn,e,5f4dcc3b5aa765d61d8327deb882cf99,MX-12", "--group=1 --attributes",
+		"--public clave;", "if it is a hash, keep it", "--omit password,clave")
+}
+
+func TestADryRunThatSkipsCountsExistingUsersAlike(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, ample, ample/2)
+	const text = "id,name,email,group,pin\na,n,e,1,1234\nb,n,f,1,"
+
+	r.expectImport(text, "--attributes --public=pin", "2 created")
+	r.expectImport(text, "--attributes --on-conflict=skip --dry-run", "2 valid, 0 rejected; conflicts were not checked")
+}

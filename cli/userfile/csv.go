@@ -10,6 +10,7 @@ import (
 
 	"tandem/cli/userfile/codec"
 	"tandem/cli/userfile/fields"
+	"tandem/cli/userfile/members"
 )
 
 // separators are the cell separators that are tried on each line, until the line splits into a valid header.
@@ -100,6 +101,7 @@ func headerCandidates(text codec.Text, lines int) (candidates []candidate, start
 func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, next int) entryReader {
 	isEmpty := true
 	width := 0 // number of cells in the previous user's row
+	markFound(r, t.titles...)
 
 	return func() (entry, error) {
 		for range maxEmptyLines + 1 {
@@ -152,7 +154,8 @@ func readDelimited(r reading, text codec.Text, dialect codec.Dialect, t table, n
 				row.Malformed = checkWidth(r, t.header, line, len(row.Cells), width)
 			}
 			if row.Malformed != nil {
-				return entry{Record: Record{Line: line, Text: bytes.Clone(raw), Malformed: row.Malformed}}, nil
+				return entry{Record: Record{Line: line, Text: bytes.Clone(raw), Malformed: row.Malformed,
+					HasClearPassword: members.NamesPassword(strings.Join(t.titles, ","))}}, nil
 			}
 
 			noteSyntax(r, dialect, line, raw)

@@ -30,20 +30,20 @@ func findSecrets(r reading, scanner *members.Scanner, e *entry) {
 		e.Secrets = append(e.Secrets, members.Secret{Path: []string{systems.PasswordKey}, Kind: members.ClearPassword})
 	}
 
+	isPublic := func(secret members.Secret) bool {
+		return fields.IsAmong(r.Public, secret.Path[0]) && !fields.IsAmong(r.Private, secret.Path[0])
+	}
 	for i, secret := range e.Secrets {
 		switch {
-		case secret.Kind != members.ClearPassword:
+		case !members.IsPassword(secret), secret.Kind == members.LikelyPassword && isPublic(secret):
 		case !r.AllowClearPasswords:
-			e.clearPassword = fmt.Errorf("%.60q seems to be a password in the clear; hash it, leave it out with --omit %s, "+
-				"or store it with --allow-clear-passwords", strings.Join(secret.Path, "."), FlagValue(secret.Path[0]))
+			e.passwords = append(e.passwords, secret)
 		case len(secret.Path) == 1: // the flag does not say that a whole object is secret
 			e.Secrets[i].Kind = members.Evident
 		}
 	}
 
-	e.Secrets = slices.DeleteFunc(e.Secrets, func(secret members.Secret) bool {
-		return fields.IsAmong(r.Public, secret.Path[0]) && !fields.IsAmong(r.Private, secret.Path[0])
-	})
+	e.Secrets = slices.DeleteFunc(e.Secrets, isPublic)
 	for _, secret := range e.Secrets {
 		if secret.Kind == members.Evident && !fields.CanBePrivate(secret.Path[0]) {
 			renameSecret(r, e, secret.Path[0])
@@ -56,6 +56,35 @@ func findSecrets(r reading, scanner *members.Scanner, e *entry) {
 				"private; check the order of the values", fields.Names[field]))
 		}
 	}
+}
+
+// MayHavePassword reports whether the text of a line seems to have a password that is not recognizably hashed.
+func MayHavePassword(text jsontext.Value) bool {
+	if !text.IsValid() {
+		return members.NamesPassword(string(text))
+	}
+	return slices.ContainsFunc(members.Secrets(new(members.Scanner), text), members.IsPassword)
+}
+
+// refusePasswords returns the reason for rejecting a line that has some passwords.
+func refusePasswords(passwords []members.Secret) error {
+	var paths, keys, ambiguous []string
+	for _, secret := range passwords {
+		paths = append(paths, fmt.Sprintf("%.60q", strings.Join(secret.Path, ".")))
+		keys = append(keys, FlagValue(secret.Path[0]))
+		if secret.Kind == members.LikelyPassword {
+			ambiguous = append(ambiguous, FlagValue(secret.Path[0]))
+		}
+	}
+	list := func(all []string) string { return strings.Join(slices.Compact(all), ",") }
+
+	remedy := ""
+	if ambiguous != nil {
+		remedy = "if it is no password, add --public " + list(ambiguous) + "; "
+	}
+
+	return fmt.Errorf("%s: not recognizably hashed; %sif it is a hash, keep it with --allow-clear-passwords; "+
+		"otherwise hash it, or add --omit %s", list(paths), remedy, list(keys))
 }
 
 // chosenKeys returns those of a user's attributes that --private names.

@@ -23,12 +23,12 @@ func TestTitlesOfSecrets(t *testing.T) {
 		"API key (live)", "clientSecret", "remember_digest", "Password (required)", "Password *", "Password Hash", "API-KEY",
 		"userPw", "PIN2", "2FA code", "Passwort", "Senha", "senhaHash", "Mot de passe", "mot_de_passe", "Contraseña",
 		"contrasen\u0303a", "Lösenord", "Hasło", "ŞIFRE", "Пароль", "登录密码", "Mật khẩu", "SecurityStamp", "session_id",
-		"PHPSESSID", "magic_link", "resetUrl", "confirm_email_hash", "credentials"} {
+		"PHPSESSID", "magic_link", "resetUrl", "confirm_email_hash", "credentials", "PIN Code", "pin_number"} {
 		expectSecret(t, title, "text", true)
 	}
 	for _, title := range []string{"prefer_digests", "secretary", "email_digest", "password_changed_at", "secretCreatedAt",
 		"Change Password at Next Sign-In", "avatar_hash", "Bus pass", "has_api_key", "token_count", "resenha", "passport",
-		"PIN code", "public_key", "value", "email_hash", "course_session_id", "login_url"} {
+		"compass", "bypass", "Password Manager", "public_key", "value", "email_hash", "course_session_id", "login_url"} {
 		expectSecret(t, title, "text", false)
 	}
 	expectSecret(t, "otp", "FALSE", false)
@@ -124,7 +124,7 @@ func TestClearPasswordsNeedConsent(t *testing.T) {
 		}
 	}
 
-	const refused = "in the clear"
+	const refused = "not recognizably hashed"
 	checkAccounts(t, Options{}, []accountCase{
 		{"django", "id,email,password\n1,a@x,HUSH", refused, "HUSH"},
 		{"auth0", `{"_id":"f","connection":"db","passwordHash":"HUSH"}`, refused, "HUSH"},
@@ -135,6 +135,22 @@ func TestClearPasswordsNeedConsent(t *testing.T) {
 	checkAccounts(t, Options{Omit: []string{"password"}}, []accountCase{
 		{"keycloak", `{"username":"a","credentials":[{"type":"password","value":"HUSH"}]}`, "--omit credentials", "HUSH"},
 	})
+}
+
+func TestOnlyAnAmbiguousTitleCanBeDeclaredPublic(t *testing.T) {
+	for title, isAmbiguous := range map[string]bool{"userpass": true, "upass": true, "pword": true, "pswd": true,
+		"psw": true, "clave": true, "pass": true, "PWD": true, "Password Game": true,
+		"password": false, "Password (old)": false, "password_plain": false, "user_passwd": false, "Contraseña": false,
+	} {
+		text, options := "name,email,"+title+"\nn,e,MX-12", Options{Attributes: true, Group: new(int64(1))}
+		if got := readText(t, text, options); got.users != nil || strings.Contains(got.said, "--public") != isAmbiguous {
+			t.Errorf("%s: got %+v", title, got)
+		}
+		options.Public = []string{title}
+		if got := readText(t, text, options); (got.users != nil) != isAmbiguous || got.secrets != nil {
+			t.Errorf("%s, as public: got %+v", title, got)
+		}
+	}
 }
 
 func TestASecretGetsAKeyThatCanBePrivate(t *testing.T) {

@@ -73,6 +73,8 @@ func readRecords(r reading, next entryReader) Reader {
 				surveyEntry(r, &s, &scanner, &e)
 				e.Record = recordOf(r, &e)
 				surveyRecord(r, &s, &e)
+			} else if err == nil { // any string of a line that was not understood may be a name
+				markFound(r, strings.Split(string(e.Text), `"`)...)
 			}
 			if s.hasUsers && !b.isUnderstood {
 				b.lack = findLack(r, s)

@@ -230,8 +230,12 @@ func noteMarked(names []string, isDryRun bool, note func(string)) {
 	}
 }
 
-// checkExposures fails if one of some lines would show readers a secret that they cannot read already.
+// checkExposures fails if one of some lines would show readers a secret that they cannot read already. It names
+// each such attribute once.
 func checkExposures(lines []*fileLine, stored map[string]api.User, tried refusals) error {
+	var exposures []error
+	isNamed := map[string]bool{}
+
 	for _, line := range lines {
 		for _, secret := range line.Secrets {
 			key := secret.Path[0]
@@ -239,18 +243,20 @@ func checkExposures(lines []*fileLine, stored map[string]api.User, tried refusal
 			isNew := !members.IsEmpty(given) && !slices.Equal(given, members.At(stored[line.ID].Attributes, key))
 
 			switch refusal, isTried := tried[key]; {
-			case !isNew:
+			case !isNew, isNamed[key], isTried && refusal == nil:
+				continue
 			case !isTried:
-				return fmt.Errorf("line %d may have %w in %.80q; if so, make that attribute private for all users with "+
-					"--private %s, or leave it out with --omit %[4]s; if not, add --public %[4]s", line.Line, errExposed,
-					strings.Join(secret.Path, "."), userfile.FlagValue(key))
-			case refusal != nil:
-				return fmt.Errorf("line %d has %w in the attribute %.80q, which was not made private: %w, or leave it out "+
-					"with --omit %s, or let every reader see it with --public %[5]s", line.Line, errExposed, key, refusal,
-					userfile.FlagValue(cmp.Or(secret.Title, key)))
+				exposures = append(exposures, fmt.Errorf("line %d may have %w in %.80q; if so, make that attribute "+
+					"private for all users with --private %s, or leave it out with --omit %[4]s; if not, add "+
+					"--public %[4]s", line.Line, errExposed, strings.Join(secret.Path, "."), userfile.FlagValue(key)))
+			default:
+				exposures = append(exposures, fmt.Errorf("line %d has %w in the attribute %.80q, which was not made "+
+					"private: %w, or leave it out with --omit %s, or let every reader see it with --public %[5]s",
+					line.Line, errExposed, key, refusal, userfile.FlagValue(cmp.Or(secret.Title, key))))
 			}
+			isNamed[key] = true
 		}
 	}
 
-	return nil
+	return errors.Join(exposures...)
 }

@@ -271,7 +271,11 @@ func countBatch(p tracker, batch lineBatch, flags Flags) (tracker, []rejectedLin
 			if line.Original != nil {
 				entry.User = line.Original
 			}
-			if line.isErased || line.HasClearPassword { // its values must not spread to another file, or to a log
+			// The text can have a password that was not checked, because the line is malformed or the field is left out.
+			// A system's hashes only look like such passwords.
+			isChecked := flags.From != "" && line.Original != nil && flags.Omit == nil
+			hasPassword := line.HasClearPassword || (!isChecked && userfile.MayHavePassword(entry.User))
+			if line.isErased || hasPassword { // its values must not spread to another file, or to a log
 				entry.User, entry.excerpt = jsontext.Value("null"), ""
 			}
 			rejected = append(rejected, entry)

@@ -31,7 +31,7 @@ func startSenders(ctx context.Context, n int, gateway httpapi.Client, flags Flag
 		writer := gateway
 		for round := 0; err == nil; round++ {
 			if flags.DryRun {
-				acceptLines(batch.lines)
+				acceptLines(batch.lines, flags)
 			} else {
 				err = sendPending(context.WithoutCancel(ctx), s, writer, batch.lines, flags)
 			}
@@ -79,12 +79,14 @@ func sendPending(ctx context.Context, s *bulk.Sender, gateway httpapi.Client, li
 	return err
 }
 
-// acceptLines counts the pending lines of a dry run as written.
-func acceptLines(lines []fileLine) {
+// acceptLines counts the pending lines of a dry run as written. Without --match, one that skips looks up only the users
+// with secrets, so it counts those like the rest.
+func acceptLines(lines []fileLine, flags Flags) {
+	ignoresConflicts := flags.OnConflict == conflictSkip && flags.Match == ""
 	for i := range lines {
 		if line := &lines[i]; line.State == bulk.Pending && line.merged != nil {
 			line.State = bulk.Changed
-		} else if line.State == bulk.Pending {
+		} else if line.State == bulk.Pending || (line.State == bulk.Exists && ignoresConflicts) {
 			line.State = bulk.Created
 		}
 	}
