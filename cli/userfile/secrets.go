@@ -71,20 +71,20 @@ func refusePasswords(passwords []members.Secret) error {
 	var paths, keys, ambiguous []string
 	for _, secret := range passwords {
 		paths = append(paths, fmt.Sprintf("%.60q", strings.Join(secret.Path, ".")))
-		keys = append(keys, FlagValue(secret.Path[0]))
+		keys = append(keys, ListItem(secret.Path[0]))
 		if secret.Kind == members.LikelyPassword {
-			ambiguous = append(ambiguous, FlagValue(secret.Path[0]))
+			ambiguous = append(ambiguous, ListItem(secret.Path[0]))
 		}
 	}
 	list := func(all []string) string { return strings.Join(slices.Compact(all), ",") }
 
 	remedy := ""
 	if ambiguous != nil {
-		remedy = "if it is no password, add --public " + list(ambiguous) + "; "
+		remedy = "if it is no password, add --public " + shell.Word(list(ambiguous)) + "; "
 	}
 
 	return fmt.Errorf("%s: not recognizably hashed; %sif it is a hash, keep it with --allow-clear-passwords; "+
-		"otherwise hash it, or add --omit %s", list(paths), remedy, list(keys))
+		"otherwise hash it, or add --omit %s", list(paths), remedy, shell.Word(list(keys)))
 }
 
 // chosenKeys returns those of a user's attributes that --private names.
@@ -125,8 +125,8 @@ func renameSecret(r reading, e *entry, title string) {
 	}
 }
 
-// FlagValue returns a key as it is typed after --omit, --private or --public, which take lists.
-func FlagValue(key string) string { return shell.Word(strings.ReplaceAll(key, ",", `\,`)) }
+// ListItem returns a key as an item of the lists that --omit, --private and --public take.
+func ListItem(key string) string { return strings.ReplaceAll(key, ",", `\,`) }
 
 // AddPrivateKeys records in the meta of each user which attributes are private. So any part of an export tells an
 // import, also after it was split or filtered.
