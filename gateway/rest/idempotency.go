@@ -80,8 +80,8 @@ func repeatProblem(c *call, key string, edits []shard.Edit, ifMatch api.TagList)
 	return nil
 }
 
-// applyBatchKey gives a batch's lines the request ids for its Idempotency-Key, or rejects the batch. Nodes do not
-// remember a line that they rejected, so a retry could apply it after a later line of the same user.
+// applyBatchKey gives a batch's lines the request ids for its Idempotency-Key, or rejects the batch. A new leader
+// does not know a rejected line, so a retry could apply it after a later line of the same user.
 func applyBatchKey(c *call, key string, lines []batchLine) *response {
 	seen := make(map[string]bool, len(lines))
 	for i := range lines {

@@ -246,13 +246,15 @@ func checkExposures(lines []*fileLine, stored map[string]api.User, tried refusal
 			case !isNew, isNamed[key], isTried && refusal == nil:
 				continue
 			case !isTried:
+				item := userfile.ListItem(key)
 				exposures = append(exposures, fmt.Errorf("line %d may have %w in %.80q; if so, make that attribute "+
 					"private for all users with --private %s, or leave it out with --omit %[4]s; if not, add "+
-					"--public %[4]s", line.Line, errExposed, strings.Join(secret.Path, "."), shell.Word(userfile.ListItem(key))))
+					"--public %[4]s", line.Line, errExposed, strings.Join(secret.Path, "."), shell.Word(item)))
 			default:
+				title := userfile.ListItem(cmp.Or(secret.Title, key))
 				exposures = append(exposures, fmt.Errorf("line %d has %w in the attribute %.80q, which was not made "+
 					"private: %w, or leave it out with --omit %s, or let every reader see it with --public %[5]s",
-					line.Line, errExposed, key, refusal, shell.Word(userfile.ListItem(cmp.Or(secret.Title, key)))))
+					line.Line, errExposed, key, refusal, shell.Word(title)))
 			}
 			isNamed[key] = true
 		}
