@@ -258,7 +258,8 @@ func checkPrivateRequests(c *testCluster, address string) {
 	}
 	replace := func(query, attributes string) probe {
 		return probe{"POST", "/api/user/batch" + query, "application/x-ndjson",
-			`{"op":"replace","user":{"id":"` + markedID + `","name":"","email":"","group":7,"attributes":` + attributes + `}}`}
+			`{"op":"replace","user":{"id":"` + markedID + `","name":"","email":"` + markedID + `@example.org","group":7,` +
+				`"attributes":` + attributes + `}}`}
 	}
 	get := func(path string) probe { return probe{method: "GET", path: "/api/user" + path} }
 	pin := `{"pin":"` + marker + `"}`
@@ -272,6 +273,8 @@ func checkPrivateRequests(c *testCluster, address string) {
 		{"write", write("POST", "/api/user", pin), 403, false},
 		{"write", write("PATCH", markedPath, `{"p\u0069n":null}`), 403, false},
 		{"write", replace("", pin), 403, false},
+		{"write", write("PATCH", markedPath, "{}"), 403, false}, // it changes the email
+		{"write", probe{method: "DELETE", path: markedPath}, 403, false},
 		{"write", replace("?include=private", "{}"), 403, false},
 		{"write", get("?attributes.pin=" + marker), 403, false},
 		{"write", get("/count?attributes.pin=" + marker), 403, false},
