@@ -40,12 +40,13 @@ var offsetShapes = map[int]string{3: "29", 5: "2959", 6: "29:59"}
 // each user. Package time would be slower, and would consult the machine's zone.
 func ConvertTime(b []byte, at int, form TimeForm) []byte {
 	text := b[at+1:]
-	if b[at] != stringKey || !hasShape(text, anyDate) {
+
+	// The usual time is its own rank, like any other text. An offset would need more than one byte after the seconds.
+	hasSeconds := len(text) >= secondBytes && text[len(anyDate)] == 'T' && text[secondBytes-len(":05")] == ':'
+	if form == RankForm && hasSeconds && (len(text) <= secondBytes+1 || !bytes.ContainsAny(text[secondBytes:], "+-")) {
 		return b
 	}
-
-	hasSeconds := len(text) >= secondBytes && text[len(anyDate)] == 'T' && text[secondBytes-len(":05")] == ':'
-	if form == RankForm && hasSeconds && !bytes.ContainsAny(text[secondBytes:], "+-") { // the usual case
+	if b[at] != stringKey || !hasShape(text, anyDate) {
 		return b
 	}
 
