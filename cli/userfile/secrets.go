@@ -109,7 +109,8 @@ func renameSecret(r reading, e *entry, title string) {
 	all := members.Of(e.user.Values[fields.Attributes])
 	at := members.Index(all, title)
 	mayRename := members.Index(e.all, title) >= 0 || fields.IsAmong(r.Private, title)
-	if at < 0 || !mayRename || !fields.CanBePrivate(key) || members.Index(all, key) >= 0 {
+	isKeyUsable := fields.CanBePrivate(key) && members.Index(all, key) < 0
+	if at < 0 || !mayRename || !isKeyUsable {
 		return
 	}
 

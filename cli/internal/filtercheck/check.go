@@ -137,7 +137,8 @@ func doubtCondition(c *condition, user *shard.Record) (reason string) {
 			return fmt.Sprintf("a bare address also finds those that contain it; write email=%s", term.Value)
 		}
 	}
-	if c.Keys == nil || term.Value == "" || familyOf(term) == search.Measure || seeksOtherTypes(c) {
+	comparesAttribute := c.Keys != nil && term.Value != "" && familyOf(term) != search.Measure
+	if !comparesAttribute || seeksOtherTypes(c) {
 		return ""
 	}
 

@@ -38,7 +38,8 @@ func Twins(c api.Condition, filter []search.Term) (twins []string, swapped []sea
 	swapped = slices.Clone(filter)
 	for _, term := range c.Terms {
 		twin := twinOf(term.Value)
-		isSought := c.Keys != nil && !c.Negated && (term.Op == search.Equal || term.Op == search.Has)
+		isEquality := term.Op == search.Equal || term.Op == search.Has
+		isSought := c.Keys != nil && !c.Negated && isEquality
 		if !isSought || twin == "" {
 			continue
 		}
