@@ -93,7 +93,7 @@ func newMockFeed(t *testing.T) *mockFeed {
 			select {
 			case script := <-f.scripts:
 				fmt.Fprint(w, script)
-				if script == "" || r.URL.Query().Get("follow") == "" && strings.Contains(script, `"caught_up":true`) {
+				if script == "" || r.URL.Query().Get("follow") != "true" && strings.Contains(script, `"caught_up":true`) {
 					return
 				}
 			case <-r.Context().Done():
